@@ -97,8 +97,7 @@ programs/kafka_CHECKS := kafka_share_users kafka_users kafka_delayed_commit
 
 # Its share groups, which are the queues of the mount.
 FOLDERS += programs/kafka/share
-programs/kafka/share_SRC := acknowledge.c acquire.c session.c share_configs.c share_fetch.c \
-	share_group.c share_offsets.c
+programs/kafka/share_SRC := acknowledge.c acquire.c session.c share_fetch.c share_group.c
 programs/kafka/share_USES := lib/record lib/protocol programs/client programs/kafka
 programs/kafka/share_CHECKS := kafka_share*
 

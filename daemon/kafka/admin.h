@@ -8,8 +8,9 @@
 request_step admin_describe_acls, admin_change_acls;
 /* admin_topics.c */
 request_step admin_create_topics, admin_delete_topics, admin_create_partitions;
-/* admin_alter.c: AlterConfigs and IncrementalAlterConfigs. */
-request_step admin_alter_configs;
+/* admin_alter.c: AlterConfigs, and what remains of IncrementalAlterConfigs after its groups. The
+ * response must have the start of its array by then. */
+request_step admin_alter_configs, admin_alter_others;
 /* admin_control.c */
 request_step admin_delete_records, admin_unregister_broker;
 /* admin_describe.c */

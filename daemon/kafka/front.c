@@ -35,6 +35,9 @@ static request_step *const handlers[API_KEY_CNT + 1] = {
 	[API_SHARE_GROUP_DESCRIBE] = groups_describe,
 	[API_LIST_GROUPS] = groups_list,
 	[API_DELETE_GROUPS] = groups_delete,
+	[API_DESCRIBE_SHARE_GROUP_OFFSETS] = share_describe_offsets,
+	[API_ALTER_SHARE_GROUP_OFFSETS] = share_alter_offsets,
+	[API_DELETE_SHARE_GROUP_OFFSETS] = share_delete_offsets,
 	[API_CREATE_TOPICS] = admin_create_topics,
 	[API_DELETE_TOPICS] = admin_delete_topics,
 	[API_CREATE_PARTITIONS] = admin_create_partitions,
@@ -42,7 +45,7 @@ static request_step *const handlers[API_KEY_CNT + 1] = {
 	[API_UNREGISTER_BROKER] = admin_unregister_broker,
 	[API_DESCRIBE_CONFIGS] = admin_describe_configs,
 	[API_ALTER_CONFIGS] = admin_alter_configs,
-	[API_INCREMENTAL_ALTER_CONFIGS] = admin_alter_configs,
+	[API_INCREMENTAL_ALTER_CONFIGS] = groups_alter_configs,
 	[API_LIST_CONFIG_RESOURCES] = admin_list_config_resources,
 	[API_ELECT_LEADERS] = admin_elect_leaders,
 	[API_ALTER_PARTITION_REASSIGNMENTS] = admin_reassign,
@@ -68,7 +71,7 @@ static request_step *const handlers[API_KEY_CNT + 1] = {
 
 void kafka_init(struct kafka_front *front, struct host *host, struct streams *streams)
 {
-	*front = (struct kafka_front){ .host = host, .handlers = handlers };
+	*front = (struct kafka_front){ .host = host, .streams = streams, .handlers = handlers };
 	list_init(&front->requests);
 	list_init(&front->runnable);
 	list_init(&front->reading_ahead);
@@ -92,6 +95,7 @@ void kafka_fini(struct kafka_front *front)
 	if (!front->host)
 		return;
 	PRE(!front->waiting_cnt);
+	front->streams = NULL;
 	requests_free(front);
 	forwarder_fini(&front->forwarder);
 	originals_clear(&front->originals);

@@ -28,6 +28,7 @@ struct id_block {
 
 struct kafka_front {
 	struct host *host;
+	struct streams *streams;		    /* NULL once they are freed */
 	void (*const *handlers)(struct request *r); /* by API key */
 	struct list requests;			    /* all of them */
 	struct list runnable;			    /* requests whose next step can run */

@@ -7,5 +7,8 @@
 request_step groups_find_coordinator, groups_join, groups_sync, groups_heartbeat, groups_leave,
 	groups_beat, groups_commit, groups_fetch_offsets, groups_delete_offsets, groups_describe,
 	groups_list, groups_delete;
+/* These are in share/. The first handles IncrementalAlterConfigs. */
+request_step groups_alter_configs, share_describe_offsets, share_alter_offsets,
+	share_delete_offsets;
 
 #endif

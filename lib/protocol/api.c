@@ -68,9 +68,9 @@ static const struct api apis[] = {
 	{ API_SHARE_GROUP_DESCRIBE, 1, 1, 0, true },
 	{ API_SHARE_FETCH, 1, 2, 0, false },
 	{ API_SHARE_ACKNOWLEDGE, 1, 2, 0, false },
-	{ API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, 0, false },
-	{ API_ALTER_SHARE_GROUP_OFFSETS, 0, 0, 0, false },
-	{ API_DELETE_SHARE_GROUP_OFFSETS, 0, 0, 0, false },
+	{ API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, 0, true },
+	{ API_ALTER_SHARE_GROUP_OFFSETS, 0, 0, 0, true },
+	{ API_DELETE_SHARE_GROUP_OFFSETS, 0, 0, 0, true },
 };
 
 /* It is advertised only to topicfs-mirror. Kafka's tools would list it as unknown. */
@@ -200,9 +200,15 @@ bool api_is_from_member(int16_t key)
 	       key == API_CONSUMER_GROUP_HEARTBEAT || key == API_SHARE_GROUP_HEARTBEAT;
 }
 
+bool api_is_about_shares(int16_t key)
+{
+	return key == API_DESCRIBE_SHARE_GROUP_OFFSETS || key == API_ALTER_SHARE_GROUP_OFFSETS ||
+	       key == API_DELETE_SHARE_GROUP_OFFSETS || key == API_INCREMENTAL_ALTER_CONFIGS;
+}
+
 bool api_is_about_groups(int16_t key)
 {
-	return api_is_from_member(key) || key == API_FIND_COORDINATOR ||
+	return api_is_from_member(key) || api_is_about_shares(key) || key == API_FIND_COORDINATOR ||
 	       key == API_DESCRIBE_GROUPS || key == API_CONSUMER_GROUP_DESCRIBE ||
 	       key == API_SHARE_GROUP_DESCRIBE || key == API_LIST_GROUPS ||
 	       key == API_DELETE_GROUPS || key == API_OFFSET_DELETE;

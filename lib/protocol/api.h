@@ -88,6 +88,8 @@ struct api {
 const struct api *api_begin(struct call *q, const void *data, size_t len);
 /* Whether a group's members send the request. api_is_about_groups() adds those of its tools. */
 bool api_is_from_member(int16_t key);
+/* Whether its items for a coordinator concern the queue of a share group. */
+bool api_is_about_shares(int16_t key);
 bool api_is_about_groups(int16_t key);
 /* Stands for a cluster ID in api_put_versions(). It is 0 only for an empty ID. */
 uint64_t api_cluster_hash(struct word id);

@@ -41,6 +41,12 @@ uint32_t in_varint(struct call *q);
 /* Skips the tagged fields. */
 void in_tags(struct call *q);
 
+/* The bytes that have not been read yet. */
+static inline struct word call_rest(const struct call *q)
+{
+	return (struct word){ (const char *)q->in.data + q->in.pos, cur_left(&q->in) };
+}
+
 /* ---- The response ---- */
 void out_i8(struct call *q, int8_t v);
 void out_i16(struct call *q, int16_t v);

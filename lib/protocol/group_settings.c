@@ -1,6 +1,7 @@
 #include "lib/protocol/group_settings.h"
 
 #include "lib/base/name.h"
+#include "lib/protocol/text_file.h"
 
 #include <stdio.h>
 
@@ -44,7 +45,8 @@ const struct share_setting *share_setting_at(unsigned idx)
 	return idx < ARRAY_CNT(settings) ? &settings[idx] : NULL;
 }
 
-bool share_default_dlq(const char *group, char ret[SHARE_DLQ_LEN])
+/* Returns whether the group's name had to be escaped. */
+static bool default_dlq(const char *group, char ret[SHARE_DLQ_LEN])
 {
 	char topic[TOPIC_TEXT_LEN];
 
@@ -56,6 +58,31 @@ bool share_default_dlq(const char *group, char ret[SHARE_DLQ_LEN])
 	return true;
 }
 
+const char *share_setting_default(const struct share_setting *s, const char *group,
+				  char room[SHARE_DLQ_LEN])
+{
+	default_dlq(group, room);
+	return s->standard ?: room;
+}
+
+/* A group that is not a queue has Kafka's defaults for the settings of a queue. */
+struct word share_setting_get(const struct share_setting *s, const struct buf *config)
+{
+	bool applies =
+		s->is_optional || (s->name && word_is(text_setting(config, "mode"), "queue"));
+	struct word value = applies ? text_setting(config, s->name) : word_of("");
+
+	/* lease.ms=0 stands for the default. */
+	return s == settings && word_is(value, "0") ? word_of("") : value;
+}
+
+int32_t share_lease_ms(const struct buf *config)
+{
+	uint64_t ms = word_uint(share_setting_get(settings, config));
+
+	return ms ? (int32_t)MIN(ms, (uint64_t)INT32_MAX) : SHARE_LEASE_MS;
+}
+
 /* Kafka delivers a released record again at once, so there is no backoff. */
 void share_put_defaults(const char *group, struct buf *out)
 {
@@ -64,6 +91,6 @@ void share_put_defaults(const char *group, struct buf *out)
 	buf_put_str(out, "mode=queue\nredelivery.backoff.ms=0\n");
 	for (const struct share_setting *s = settings; s->name && s->standard; s++)
 		buf_printf(out, "%s=%s\n", s->name, s->standard);
-	if (share_default_dlq(group, dlq))
+	if (default_dlq(group, dlq))
 		buf_printf(out, "dlq=%s\n", dlq);
 }

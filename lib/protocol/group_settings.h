@@ -16,7 +16,7 @@
 struct share_setting {
 	const char *kafka_name;
 	const char *name;     /* in `config`; NULL if the value is fixed */
-	const char *standard; /* Kafka's default, or the fixed value; NULL: share_default_dlq() */
+	const char *standard; /* Kafka's default, or the fixed value; NULL: GROUP.dlq */
 	int32_t max;	      /* of a number; 0 for a text */
 	const char *help;
 	int32_t min;
@@ -25,9 +25,14 @@ struct share_setting {
 
 /* Returns NULL past the end. */
 const struct share_setting *share_setting_at(unsigned idx);
-/* The dead-letter topic of a share group that names none. Returns whether the group's name had to
- * be escaped. */
-bool share_default_dlq(const char *group, char ret[SHARE_DLQ_LEN]);
+/* The default of the setting in this group. The result may borrow `room`. */
+const char *share_setting_default(const struct share_setting *s, const char *group,
+				  char room[SHARE_DLQ_LEN]);
+/* The value that a group's `config` has for the setting, or an empty word if the default applies.
+ */
+struct word share_setting_get(const struct share_setting *s, const struct buf *config);
+/* The duration of a lease, from a group's `config`. */
+int32_t share_lease_ms(const struct buf *config);
 /* Appends the lines for `config` that make a group a share group. */
 void share_put_defaults(const char *group, struct buf *out);
 

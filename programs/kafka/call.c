@@ -13,21 +13,16 @@ static void call_api_versions(struct call *q)
 }
 
 static call_handler *const handlers[API_KEY_CNT] = {
-	[API_SASL_HANDSHAKE] = call_sasl_handshake,
-	[API_VERSIONS] = call_api_versions,
-	[API_SASL_AUTHENTICATE] = call_sasl_authenticate,
-	[API_SHARE_FETCH] = call_share_fetch,
+	[API_SASL_HANDSHAKE] = call_sasl_handshake,	  [API_VERSIONS] = call_api_versions,
+	[API_SASL_AUTHENTICATE] = call_sasl_authenticate, [API_SHARE_FETCH] = call_share_fetch,
 	[API_SHARE_ACKNOWLEDGE] = call_share_fetch,
-	[API_DESCRIBE_SHARE_GROUP_OFFSETS] = call_share_describe_offsets,
-	[API_ALTER_SHARE_GROUP_OFFSETS] = call_share_alter_offsets,
-	[API_DELETE_SHARE_GROUP_OFFSETS] = call_share_delete_offsets,
 };
 
 static call_handler *handler_of(const struct call *q)
 {
 	if (q->key == API_MIRROR_PEER)
 		return NULL;
-	return share_configs_are_named(q) ? call_share_configs : handlers[q->key];
+	return handlers[q->key];
 }
 
 uint32_t client_uid(const struct client *c)

@@ -99,9 +99,7 @@ int login_authorize_group(const struct call *q, const char *group, int mode);
 
 /* ---- The handlers ---- */
 typedef void call_handler(struct call *q);
-call_handler call_sasl_handshake, call_sasl_authenticate, call_share_fetch,
-	call_share_describe_offsets, call_share_alter_offsets, call_share_delete_offsets,
-	call_share_configs;
+call_handler call_sasl_handshake, call_sasl_authenticate, call_share_fetch;
 
 enum call_place {
 	CALL_INLINE, /* the handler never blocks, and the request needs no login */

@@ -392,7 +392,8 @@ static bool changes_metadata(int16_t key)
 	       key == API_INCREMENTAL_ALTER_CONFIGS || key == API_ELECT_LEADERS ||
 	       key == API_ALTER_PARTITION_REASSIGNMENTS || key == API_ALTER_CLIENT_QUOTAS ||
 	       key == API_ALTER_USER_SCRAM_CREDENTIALS || key == API_DELETE_GROUPS ||
-	       key == API_DELETE_RECORDS || key == API_UNREGISTER_BROKER;
+	       key == API_DELETE_RECORDS || key == API_UNREGISTER_BROKER ||
+	       key == API_ALTER_SHARE_GROUP_OFFSETS || key == API_DELETE_SHARE_GROUP_OFFSETS;
 }
 
 /* Returns false if the request must wait, because decompression needs an unknown amount of memory.

@@ -59,6 +59,10 @@ MUST_CHECK bool coordinator_redeem(struct coordinator *c, const struct roster_re
 
 /* Call before reading the offsets. Returns -EAGAIN like a partition. */
 MUST_CHECK int coordinator_prepare_offsets(struct coordinator *c, struct be_group *g);
+/* Appends a struct lag_row for each partition that the user may see. The rows are valid until the
+ * group or a topic changes. Returns -EAGAIN like a partition. */
+MUST_CHECK int coordinator_get_lag(struct coordinator *c, struct be_group *g,
+				   const struct identity *who, struct buf *rows);
 /* Visits each partition for which an unfinished transaction holds an offset. */
 void coordinator_visit_pending(struct coordinator *c, struct be_group *g,
 			       void (*visit)(void *ctx, struct be_topic *t, uint32_t partition),

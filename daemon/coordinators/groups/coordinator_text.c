@@ -267,6 +267,13 @@ static void store_queue(struct coordinator *c, struct coord_group *g)
 		(void)c->hooks->store(g->queue);
 }
 
+int coordinator_get_lag(struct coordinator *c, struct be_group *g, const struct identity *who,
+			struct buf *rows)
+{
+	store_queue(c, coord_group_of(g));
+	return get_lag(c, coord_group_of(g), who, rows);
+}
+
 /* Only a new leader can lack the records before a committed offset. */
 static bool is_of_older_epoch(const struct coord_group *g, const struct be_partition *p)
 {

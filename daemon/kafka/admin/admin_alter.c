@@ -209,6 +209,12 @@ static void alter_broker(struct admin_job *job, struct admin_item *item)
 		admin_propose(job, item, &cmd, ERROR_INVALID_REQUEST);
 }
 
+/* Whether groups_alter_configs() has already written the result. */
+static bool is_served(const struct admin_job *job, const struct admin_item *item)
+{
+	return item->type == RESOURCE_GROUP && job->r->q.key == API_INCREMENTAL_ALTER_CONFIGS;
+}
+
 static void alter(struct admin_job *job, struct admin_item *item)
 {
 	if (item->has_twin)
@@ -226,9 +232,9 @@ static void respond(struct admin_job *job)
 {
 	struct call *q = &job->r->q;
 
-	out_i32(q, 0); /* throttle time */
-	out_cnt(q, (int32_t)job->cnt);
 	for (const struct admin_item *item = job->items; item < job->items + job->cnt; item++) {
+		if (is_served(job, item))
+			continue;
 		admin_out_result(q, item);
 		out_i8(q, item->type);
 		out_text(q, item->key.name);
@@ -237,7 +243,7 @@ static void respond(struct admin_job *job)
 	out_tags(q);
 }
 
-void admin_alter_configs(struct request *r)
+void admin_alter_others(struct request *r)
 {
 	static const struct admin_ops ops = { alter, respond };
 	struct admin_job *job = admin_begin(r, &ops);
@@ -259,4 +265,13 @@ void admin_alter_configs(struct request *r)
 	job->validate_only = in_i8(q);
 	admin_find_repeats(job);
 	admin_start(job);
+}
+
+void admin_alter_configs(struct request *r)
+{
+	struct call ahead = r->q;
+
+	out_i32(&r->q, 0); /* throttle time */
+	out_cnt(&r->q, in_cnt(&ahead));
+	admin_alter_others(r);
 }

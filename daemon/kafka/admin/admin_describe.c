@@ -3,6 +3,7 @@
 #include "daemon/kafka/admin/settings.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/handlers.h"
+#include "daemon/kafka/share/share_group.h"
 
 #include "lib/base/name.h"
 
@@ -19,6 +20,7 @@ enum source {
 	SOURCE_ALL_BROKERS = 3,
 	SOURCE_STATIC = 4,
 	SOURCE_DEFAULT = 5,
+	SOURCE_GROUP = 8,
 };
 
 enum type {
@@ -458,6 +460,50 @@ static void describe_broker(struct admin_job *job, struct admin_item *item, stru
 	}
 }
 
+/* ---- Groups ---- */
+
+static void add_group_setting(struct report *rep, const struct share_setting *s, const char *group,
+			      const struct buf *config)
+{
+	char dlq[SHARE_DLQ_LEN], default_name[64];
+	const char *standard = share_setting_default(s, group, dlq);
+	struct word own = share_setting_get(s, config);
+	struct entry e = { .name = s->kafka_name, .help = s->help, .is_read_only = !s->name };
+
+	e.type = s->max ? TYPE_INT : strcmp(standard, "true") != 0 ? TYPE_STRING : TYPE_BOOLEAN;
+	if (own.len && (s->is_optional || !word_is(own, standard)))
+		add_synonym(&e, s->kafka_name, own, SOURCE_GROUP);
+	/* In Kafka, the default of each number is a broker setting. */
+	snprintf(default_name, sizeof(default_name), "%s%s", s->max ? "group." : "", s->kafka_name);
+	add_synonym(&e, default_name, word_of(standard), SOURCE_DEFAULT);
+	report_add(rep, &e);
+}
+
+/* A group that does not exist has the defaults. */
+static void describe_group(struct admin_job *job, struct admin_item *item, struct report *rep)
+{
+	struct coordinator *groups = rep->host->groups;
+	struct buf config = { 0 };
+	char name[TOPIC_TEXT_LEN];
+	const struct be_group *g;
+	struct be_why why;
+
+	if (!item->key.name.len || !group_name_of(item->key.name, name)) {
+		admin_fail(item, ERROR_INVALID_REQUEST, "the resource has no name");
+		return;
+	}
+	g = groups ? coordinator_find(groups, name) : NULL;
+	if (!share_may_see(job->r, g, &why)) {
+		admin_fail(item, ERROR_GROUP_AUTHORIZATION_FAILED, "%s", why.text);
+		return;
+	}
+	share_put_config(rep->host, g, &config);
+	for (unsigned i = 0; share_setting_at(i); i++)
+		add_group_setting(rep, share_setting_at(i), name, &config);
+	rep->entries.err = rep->entries.err ?: config.err;
+	buf_fini(&config);
+}
+
 /* ---- The requests ---- */
 
 static void describe(struct admin_job *job, struct admin_item *item)
@@ -470,16 +516,16 @@ static void describe(struct admin_job *job, struct admin_item *item)
 	rep.name_cnt = name_cnt;
 	rep.wants_synonyms = job->wants_synonyms;
 	rep.wants_documentation = job->wants_documentation;
-	/* Loggers and client metrics have none of Kafka's settings. The gateway describes groups.
-	 */
+	/* Loggers and client metrics have none of Kafka's settings. */
 	if (item->is_repeat && q->out->len > REPEATS_LEN_MAX)
 		admin_fail(item, ERROR_INVALID_REQUEST, "the resource was described before");
 	else if (item->type == RESOURCE_TOPIC)
 		describe_topic(job, item, &rep);
 	else if (item->type == RESOURCE_BROKER)
 		describe_broker(job, item, &rep);
-	else if (item->type != RESOURCE_LOGGER && item->type != RESOURCE_CLIENT_METRICS &&
-		 item->type != RESOURCE_GROUP)
+	else if (item->type == RESOURCE_GROUP)
+		describe_group(job, item, &rep);
+	else if (item->type != RESOURCE_LOGGER && item->type != RESOURCE_CLIENT_METRICS)
 		admin_fail(item, ERROR_INVALID_REQUEST, "unknown resource type %d", item->type);
 	else if (!item->key.name.len)
 		admin_fail(item, ERROR_INVALID_REQUEST, "the resource has no name");

@@ -1,6 +1,8 @@
 #include "daemon/kafka/groups/group_job.h"
 
 #include "daemon/kafka/gateways.h"
+#include "daemon/kafka/share/share_group.h"
+#include "raft/metadata/versions/table.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -21,6 +23,8 @@ static void job_free(struct request *r)
 	buf_fini(&j->query.request);
 	buf_fini(&j->query.response);
 	buf_fini(&j->found);
+	share_calls_free(j);
+	caller_fini(&j->known);
 	free(j);
 }
 
@@ -29,7 +33,8 @@ static void job_free(struct request *r)
 /* Other requests are harmless to repeat, so a reload passes them on to the next process. */
 static bool changes_offsets(int16_t key)
 {
-	return key == API_OFFSET_COMMIT || key == API_OFFSET_DELETE || key == API_DELETE_GROUPS;
+	return key == API_OFFSET_COMMIT || key == API_OFFSET_DELETE || key == API_DELETE_GROUPS ||
+	       key == API_ALTER_SHARE_GROUP_OFFSETS || key == API_DELETE_SHARE_GROUP_OFFSETS;
 }
 
 static void call_serve(struct group_job *j)
@@ -64,8 +69,11 @@ static void fail(struct group_job *j, int error)
 
 static void time_out(struct group_job *j)
 {
-	fail(j, j->q.key == API_OFFSET_COMMIT ? ERROR_REQUEST_TIMED_OUT
-					      : ERROR_COORDINATOR_NOT_AVAILABLE);
+	int16_t key = j->q.key;
+	bool is_unknown = key == API_OFFSET_COMMIT ||
+			  (api_is_about_shares(key) && key != API_DESCRIBE_SHARE_GROUP_OFFSETS);
+
+	fail(j, is_unknown ? ERROR_REQUEST_TIMED_OUT : ERROR_COORDINATOR_NOT_AVAILABLE);
 }
 
 /* -1 unless this broker is the item's coordinator. */
@@ -121,7 +129,7 @@ static void run(struct request *r)
 	struct group_job *j = r->state;
 	int err = 0;
 
-	if (term_of(j) != j->term) {
+	if (!j->is_away && !j->stays && term_of(j) != j->term) {
 		turn_away(j);
 		return;
 	}
@@ -134,7 +142,7 @@ static void run(struct request *r)
 		reject_large_result(j);
 		return;
 	}
-	if (j->group)
+	if (j->group && !j->is_away && !j->stays)
 		err = request_count(r,
 				    coordinator_confirm(r->host->groups, j->group, j->has_offsets,
 							request_token(r), &j->receipt));
@@ -177,6 +185,12 @@ static void on_forwarded(struct request *r)
 		time_out(j);
 }
 
+static bool may_be_too_new(const struct request *r)
+{
+	return r->host->cluster && api_is_about_shares(r->q.key) &&
+	       metadata_version(metalog_state(r->host->meta)) < SINCE_SHARE_ITEMS;
+}
+
 static void route(struct request *r)
 {
 	struct group_job *j = r->state;
@@ -185,11 +199,13 @@ static void route(struct request *r)
 	j->tag = forward_tag(r->host, j->shard);
 	j->term = term_of(j);
 	j->has_begun = j->has_created = j->has_offsets = false;
+	j->is_away = j->term < 0 && r->host->groups && (j->stays || may_be_too_new(r));
 	j->error = r->err = 0;
+	share_calls_free(j);
 	/* A client that has left may have sent a later request on another connection. */
-	if (!r->connection || (j->term < 0 && !r->host->cluster)) {
+	if (!r->connection || (j->term < 0 && !j->is_away && !r->host->cluster)) {
 		time_out(j);
-	} else if (j->term >= 0) {
+	} else if (j->term >= 0 || j->is_away) {
 		j->attempt_cnt++;
 		run(r);
 	} else if (j->query.request.len > FORWARD_BYTES_MAX) {
@@ -266,7 +282,7 @@ void group_job_send(struct group_job *j, struct word group_id, struct word item,
 	group_job_send_to(j, has_name ? coordinator_route(c, j->name) : 0, item, done);
 }
 
-static void put_result(struct group_job *j)
+void group_job_put_result(struct group_job *j)
 {
 	struct request *r = j->r;
 
@@ -286,7 +302,7 @@ static void accept_item(struct group_job *j, struct forward_origin *origin)
 	j->shard = forward_shard(j->tag);
 	j->umask = origin->umask;
 	j->term = term_of(j);
-	j->done = put_result;
+	j->done = group_job_put_result;
 	/* The client may rely on a topic or a rule that the sender already knows. */
 	if (j->term < 0 || index > applied_index(j->r->host))
 		turn_away(j);
@@ -308,6 +324,7 @@ struct group_job *group_job_new(struct request *r, group_step *serve)
 	}
 	*j = (struct group_job){ .r = r, .serve = serve, .waiter.token = request_token(r) };
 	list_init(&j->waiter.link);
+	list_init(&j->call_list);
 	r->state = j;
 	r->on_free = job_free;
 	r->is_changing = changes_offsets(r->q.key);
@@ -322,18 +339,13 @@ struct group_job *group_job_new(struct request *r, group_step *serve)
 	return j;
 }
 
-static struct word rest_of(const struct cursor *c)
-{
-	return (struct word){ (const char *)c->data + c->pos, cur_left(c) };
-}
-
 void group_job_one(struct request *r, group_step *serve)
 {
 	struct group_job *j = group_job_new(r, serve);
-	struct word item = rest_of(&r->q.in);
+	struct word item = call_rest(&r->q);
 
 	if (j)
-		group_job_send(j, in_text(&r->q), item, put_result);
+		group_job_send(j, in_text(&r->q), item, group_job_put_result);
 }
 
 static void send_next(struct request *r);
@@ -353,14 +365,14 @@ static void on_item(struct group_job *j)
 {
 	if (j->is_deleting && j->attempt_cnt > 1)
 		accept_repeated_deletion(j);
-	put_result(j);
+	group_job_put_result(j);
 	request_then(j->r, send_next);
 }
 
 static void send_next(struct request *r)
 {
 	struct group_job *j = r->state;
-	struct word item = rest_of(&r->q.in), id;
+	struct word item = call_rest(&r->q), id;
 
 	if (j->left_cnt-- <= 0) {
 		out_tags(&r->q);
@@ -430,7 +442,7 @@ bool group_job_permits(struct group_job *j, const struct be_group *g, enum acl_o
 	return false;
 }
 
-static int create(struct group_job *j)
+int group_job_create(struct group_job *j)
 {
 	struct request *r = j->r;
 	int err;
@@ -465,9 +477,9 @@ int group_job_open(struct group_job *j, struct word id, enum group_access access
 	    !group_job_permits(j, g, op, (is_use ? MAY_WRITE : MAY_READ) | MAY_SEARCH))
 		return ERROR_GROUP_AUTHORIZATION_FAILED;
 	if (!g)
-		return access == GROUP_TO_CREATE ? create(j) : ERROR_GROUP_ID_NOT_FOUND;
+		return access == GROUP_TO_CREATE ? group_job_create(j) : ERROR_GROUP_ID_NOT_FOUND;
 	memcpy(j->open_name, j->name, sizeof(j->name));
-	if (coordinator_settle(r->host->groups, g))
+	if (!j->is_away && !j->stays && coordinator_settle(r->host->groups, g))
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
 	j->group = g;
 	j->roster = coordinator_roster(g);

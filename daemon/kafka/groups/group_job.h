@@ -14,6 +14,7 @@
 #define TOPICFS_DAEMON_KAFKA_GROUP_JOB_H
 
 #include "daemon/coordinators/groups/coordinator_roster.h"
+#include "daemon/core/callers/caller.h"
 #include "daemon/kafka/forward.h"
 #include "daemon/kafka/groups.h"
 #include "daemon/kafka/state_turn.h"
@@ -32,6 +33,9 @@ struct group_job {
 	bool flag; /* the field that follows a request's array of groups */
 	int error; /* set if the item has failed outside `serve` */
 	uint32_t shard;
+	/* `serve` runs on a broker that is not the coordinator, because the item `stays`, or for
+	 * share/old_coordinator.h. It then knows only the group's metadata. */
+	bool is_away;
 
 	/* Ends a forwarded result: the denied enum acl_op or 0, and the mode bits. */
 	uint8_t denial[2];
@@ -48,7 +52,14 @@ struct group_job {
 	bool has_begun, has_created;
 	bool has_offsets; /* the result depends on the group's offsets */
 
+	/* For share/share_group.h. */
+	struct hash_table calls;
+	struct list call_list;
+	struct caller known;
+	struct be_caller caller;
+
 	/* For the code that splits the request. */
+	bool stays; /* the next item does not need the coordinator */
 	void (*skip)(struct call *q);
 	int32_t left_cnt, found_cnt;
 	struct buf found;
@@ -78,6 +89,8 @@ struct group_job *group_job_new(struct request *r, group_step *serve);
  */
 void group_job_send(struct group_job *j, struct word group_id, struct word item, group_step *done);
 void group_job_send_to(struct group_job *j, uint32_t shard, struct word item, group_step *done);
+/* A `done` that appends the result to the response. */
+group_step group_job_put_result;
 /* Handles a request that starts with the ID of its only group. */
 void group_job_one(struct request *r, group_step *serve);
 /* Handles a request with an array of items that start with group IDs. `skip`, which may be NULL,
@@ -96,6 +109,8 @@ enum group_access {
 
 /* Call after the whole item is decoded. Returns GROUP_ID_NOT_FOUND for a missing group. */
 int group_job_open(struct group_job *j, struct word id, enum group_access access);
+/* Creates the group that group_job_open() has not found. Returns ERROR_WAIT on success. */
+int group_job_create(struct group_job *j);
 /* Checks a permission on the group, which is NULL if it does not exist. Reports a denial. */
 bool group_job_permits(struct group_job *j, const struct be_group *g, enum acl_op op,
 		       unsigned want);

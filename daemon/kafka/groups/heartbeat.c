@@ -2,7 +2,7 @@
  * ConsumerGroupHeartbeat (KIP-848) and ShareGroupHeartbeat (KIP-932). A member uses this one
  * request to join, to report its partitions, to receive its assignment and to leave.
  */
-#include "daemon/kafka/groups/group_job.h"
+#include "daemon/kafka/share/share_group.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -151,24 +151,11 @@ static bool is_repeated(const struct group_job *j, const struct beat *b)
 /* The first share consumer makes an unused group a queue. */
 static int make_queue(struct group_job *j, struct beat *b)
 {
-	struct request *r = j->r;
-	struct buf config = { 0 };
-	int err = r->err ?: -EBUSY;
+	struct be_why why = { 0 };
+	int error = share_make_queue(j, &why);
 
-	if (!j->has_begun && coordinator_is_unused(j->group)) {
-		j->has_begun = true;
-		share_put_defaults(j->name, &config);
-		err = buf_err(&config)
-			      ?: coordinator_configure_as(r->host->groups, &r->who, j->group,
-							  word_of_buf(&config), request_token(r));
-		buf_fini(&config);
-	}
-	if (request_count(r, err) == -EINPROGRESS)
-		return group_job_wait(j);
-	if (err != -EBUSY)
-		return group_error(err);
-	snprintf(b->w.message, sizeof(b->w.message), "Group %s is not a share group.", j->name);
-	return ERROR_GROUP_ID_NOT_FOUND;
+	snprintf(b->w.message, sizeof(b->w.message), "%.*s", SENTENCE_MAX - 1, why.text);
+	return error;
 }
 
 /* Only a new member waits. A member whose new subscription is rejected sends it again. */

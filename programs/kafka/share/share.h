@@ -16,8 +16,4 @@ void share_sessions_free(struct share_sessions *all);
 /* Ends the sessions that a connection has opened, and releases their records. Blocks. */
 void share_sessions_end(const struct client *c);
 
-/* Whether this is a DescribeConfigs or IncrementalAlterConfigs request that names a group. q is at
- * the start of the body. */
-bool share_configs_are_named(const struct call *q);
-
 #endif

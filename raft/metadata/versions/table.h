@@ -38,6 +38,7 @@
 	X(EARLY_KEY_INDEX, 12) /* Applying key.index=true to several partitions fails */ \
 	X(HAS_BATCHES, 12) /* The header of a compacted segment says whether it has batches */ \
 	X(COMMON_DEFAULTS, 12) /* No default depends on the release that created the cluster */ \
+	X(SHARE_ITEMS, 12) /* Requests about share groups are forwarded as items */ \
 	X(PRIVATE_LOGINS, 12) /* "`logins private`" */
 
 /* enum wire_kind */
