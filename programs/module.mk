@@ -87,19 +87,13 @@ programs/kafka/relay_CHECKS := kafka_summaries
 
 # topicfs-kafka.
 FOLDERS += programs/kafka
-programs/kafka_SRC := account.c call.c conn.c conns.c error.c login.c loop.c nodes.c \
-	route.c server.c topic_id.c uplink.c workers.c
+programs/kafka_SRC := account.c call.c conn.c conns.c login.c loop.c nodes.c route.c server.c \
+	sessions.c uplink.c workers.c
 programs/kafka_USES := lib/record lib/protocol lib/quota programs/client programs/security \
 	programs/kafka lib/io/bundle.h
 programs/kafka_LIBS := -lpthread
 programs/kafka_TESTS := test_workers.c
 programs/kafka_CHECKS := kafka_share_users kafka_users kafka_delayed_commit
-
-# Its share groups, which are the queues of the mount.
-FOLDERS += programs/kafka/share
-programs/kafka/share_SRC := acknowledge.c acquire.c session.c share_fetch.c share_group.c
-programs/kafka/share_USES := lib/record lib/protocol programs/client programs/kafka
-programs/kafka/share_CHECKS := kafka_share*
 
 # verify, dump and rescue: tools for a stopped data directory.
 FOLDERS += programs/offline

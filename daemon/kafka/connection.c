@@ -149,6 +149,8 @@ static int64_t stalled_since_ms(const struct request *r)
 	case API_ADD_OFFSETS_TO_TXN:
 	case API_END_TXN:
 	case API_TXN_OFFSET_COMMIT:
+	case API_SHARE_FETCH:
+	case API_SHARE_ACKNOWLEDGE:
 		return r->started_ms;
 	default:
 		return api_is_from_member(r->q.key) ? r->started_ms : INT64_MAX;
@@ -230,6 +232,8 @@ static void on_drain(struct socket_stream *s)
 	struct connection *c = s->session;
 	struct request *r = c->request_cnt ? request_at(c->requests.prev) : NULL;
 
+	if (r && r->on_hurry)
+		r->on_hurry(r);
 	if (!r || r->is_changing || r->is_submitted || r->is_finished)
 		return;
 	request_cancel(r);
@@ -280,6 +284,8 @@ static void on_close(struct socket_stream *s)
 
 		if (r->waits_for_turn)
 			request_resume(r);
+		if (r->on_hurry)
+			r->on_hurry(r);
 		drop(c, r);
 	}
 	list_remove(&c->turn.link);

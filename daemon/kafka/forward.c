@@ -240,6 +240,12 @@ void forward_ask_coordinator(struct forward *f, struct request *r, uint32_t tag,
 	start(f, r, tag, query);
 }
 
+void forward_give_up(struct forward *f)
+{
+	if (f->request && !list_is_empty(&f->link))
+		finish(f, FORWARD_FAILED);
+}
+
 void forward_fini(struct forward *f)
 {
 	if (f->request)
@@ -349,14 +355,15 @@ static bool is_running(const struct forwarder *all, uint32_t node, uint64_t id)
 }
 
 /* A much lower ID is from another process, whose clock may have been set back. */
-static bool is_overtaken(struct forwarder *all, uint32_t node, uint64_t id)
+static void check_order(struct forwarder *all, struct guest *g)
 {
-	struct forward_sender *last = &all->newest[node % FORWARD_SENDERS];
+	struct forward_sender *last = &all->newest[g->node % FORWARD_SENDERS];
+	bool is_known = last->node == g->node;
 
-	if (last->node == node && id < last->id && last->id - id < 1U << ID_SHIFT)
-		return true;
-	*last = (struct forward_sender){ node, id };
-	return false;
+	g->origin.is_repeated = is_known && g->id == last->id;
+	g->origin.is_overtaken = is_known && g->id < last->id && last->id - g->id < 1U << ID_SHIFT;
+	if (!g->origin.is_overtaken)
+		*last = (struct forward_sender){ g->node, g->id };
 }
 
 /* If memory is short, the request is dropped and the sender repeats it. */
@@ -384,7 +391,7 @@ static void on_request(struct kafka_front *front, uint32_t node, const struct fo
 					     .tag = (uint32_t)((uint64_t)head->offset >> TAG_SHIFT),
 					     .umask = head->umask,
 					     .verdict = FORWARDED_RESPONSE } };
-		g->origin.is_overtaken = is_overtaken(&front->forwarder, node, head->id);
+		check_order(&front->forwarder, g);
 		g->origin.checks_batches = !head->is_restricted;
 		r = request_start(front, &g->owner, NULL, &who, data, len);
 	}

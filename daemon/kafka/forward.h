@@ -83,6 +83,7 @@ struct forward_origin {
 	uint32_t tag;
 	uint16_t umask;
 	bool is_overtaken;	     /* by a later request from the same sender */
+	bool is_repeated;	     /* it is the sender's newest request, and has arrived before */
 	bool checks_batches;	     /* the sender may send a struct txn_checked */
 	enum forwarded_kind verdict; /* the handler may replace FORWARDED_RESPONSE */
 };
@@ -118,6 +119,8 @@ void forward_ask_leader(struct forward *f, struct request *r, struct forward_que
 /* The same for an item of groups/group_job.h. The query's partition is unused. */
 void forward_ask_coordinator(struct forward *f, struct request *r, uint32_t tag,
 			     struct forward_query *query);
+/* Ends the wait with FORWARD_FAILED. Accepts a struct that is not waiting. */
+void forward_give_up(struct forward *f);
 /* Accepts a zeroed struct. */
 void forward_fini(struct forward *f);
 /* Returns NULL unless another broker has forwarded the request. */

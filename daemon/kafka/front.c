@@ -35,6 +35,8 @@ static request_step *const handlers[API_KEY_CNT + 1] = {
 	[API_SHARE_GROUP_DESCRIBE] = groups_describe,
 	[API_LIST_GROUPS] = groups_list,
 	[API_DELETE_GROUPS] = groups_delete,
+	[API_SHARE_FETCH] = share_fetch,
+	[API_SHARE_ACKNOWLEDGE] = share_fetch,
 	[API_DESCRIBE_SHARE_GROUP_OFFSETS] = share_describe_offsets,
 	[API_ALTER_SHARE_GROUP_OFFSETS] = share_alter_offsets,
 	[API_DELETE_SHARE_GROUP_OFFSETS] = share_delete_offsets,
@@ -75,6 +77,7 @@ void kafka_init(struct kafka_front *front, struct host *host, struct streams *st
 	list_init(&front->requests);
 	list_init(&front->runnable);
 	list_init(&front->reading_ahead);
+	list_init(&front->lessee_list);
 	list_init(&front->ids.waiting);
 	streams->memory = &host->memory;
 	forwarder_init(&front->forwarder);
@@ -90,13 +93,19 @@ void kafka_tick(struct kafka_front *front, int64_t mono_ms)
 	forwarder_tick(front, mono_ms);
 }
 
+void kafka_stop(struct kafka_front *front)
+{
+	if (front->host)
+		share_lessees_free(front);
+}
+
 void kafka_fini(struct kafka_front *front)
 {
 	if (!front->host)
 		return;
-	PRE(!front->waiting_cnt);
 	front->streams = NULL;
 	requests_free(front);
+	ASSERT(!front->waiting_cnt);
 	forwarder_fini(&front->forwarder);
 	originals_clear(&front->originals);
 	originals_clear(&front->tail);

@@ -45,6 +45,9 @@ struct kafka_front {
 	struct originals tail;	    /* other batches, of partitions that consumers are fetching */
 	uint64_t cached_bytes;	    /* fetched from those two */
 	uint64_t file_bytes;	    /* fetched with sendfile() */
+	struct hash_table lessees;  /* share/share_lease.c */
+	struct list lessee_list;
+	uint32_t lessee_worker_cnt;
 	struct id_block ids;
 	struct forwarder forwarder;
 	struct pressure pressure;
@@ -54,6 +57,8 @@ struct kafka_front {
 void kafka_init(struct kafka_front *front, struct host *host, struct streams *streams);
 /* Frees the remaining requests. All streams must be closed, and no token may be completed later. */
 void kafka_fini(struct kafka_front *front);
+/* Closes the workers of share consumers, which writes to the store. No step may follow. */
+void kafka_stop(struct kafka_front *front);
 /* Runs the steps that are ready. Returns whether one of them has left its request unfinished, and
  * so may have started work for the rest of the round. */
 bool kafka_step(struct kafka_front *front);

@@ -48,6 +48,9 @@ struct request {
 	 */
 	void *state;
 	request_step *on_free;
+	/* Optional. The client has left, or the process is about to end, so the request should not
+	 * wait longer than it must. */
+	request_step *on_hurry;
 	/* Set if the request is only waiting for its changes to become durable. The connection's
 	 * next request may then start. */
 	bool is_submitted;

@@ -666,6 +666,7 @@ static int finish(struct server *s, int r)
 	if (s->has_fs)
 		fs_fini(&s->fs);
 	s->broker.host.fs = NULL;
+	kafka_stop(&s->broker.front);
 	parts_drop_waiters(s->broker.host.parts);
 	/* The last syncs can take seconds, and the other brokers must not wait for them. */
 	if (s->cluster && !r)

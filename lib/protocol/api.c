@@ -66,8 +66,8 @@ static const struct api apis[] = {
 	{ API_DESCRIBE_TOPIC_PARTITIONS, 0, 0, 0, true },
 	{ API_SHARE_GROUP_HEARTBEAT, 1, 1, 0, true },
 	{ API_SHARE_GROUP_DESCRIBE, 1, 1, 0, true },
-	{ API_SHARE_FETCH, 1, 2, 0, false },
-	{ API_SHARE_ACKNOWLEDGE, 1, 2, 0, false },
+	{ API_SHARE_FETCH, 1, 2, 0, true },
+	{ API_SHARE_ACKNOWLEDGE, 1, 2, 0, true },
 	{ API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, 0, true },
 	{ API_ALTER_SHARE_GROUP_OFFSETS, 0, 0, 0, true },
 	{ API_DELETE_SHARE_GROUP_OFFSETS, 0, 0, 0, true },
@@ -200,10 +200,16 @@ bool api_is_from_member(int16_t key)
 	       key == API_CONSUMER_GROUP_HEARTBEAT || key == API_SHARE_GROUP_HEARTBEAT;
 }
 
+bool api_has_share_session(int16_t key)
+{
+	return key == API_SHARE_FETCH || key == API_SHARE_ACKNOWLEDGE;
+}
+
 bool api_is_about_shares(int16_t key)
 {
-	return key == API_DESCRIBE_SHARE_GROUP_OFFSETS || key == API_ALTER_SHARE_GROUP_OFFSETS ||
-	       key == API_DELETE_SHARE_GROUP_OFFSETS || key == API_INCREMENTAL_ALTER_CONFIGS;
+	return api_has_share_session(key) || key == API_DESCRIBE_SHARE_GROUP_OFFSETS ||
+	       key == API_ALTER_SHARE_GROUP_OFFSETS || key == API_DELETE_SHARE_GROUP_OFFSETS ||
+	       key == API_INCREMENTAL_ALTER_CONFIGS;
 }
 
 bool api_is_about_groups(int16_t key)

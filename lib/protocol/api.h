@@ -88,6 +88,8 @@ struct api {
 const struct api *api_begin(struct call *q, const void *data, size_t len);
 /* Whether a group's members send the request. api_is_about_groups() adds those of its tools. */
 bool api_is_from_member(int16_t key);
+/* Whether the request and its response have a ticket of share_ticket.h on the socket. */
+bool api_has_share_session(int16_t key);
 /* Whether its items for a coordinator concern the queue of a share group. */
 bool api_is_about_shares(int16_t key);
 bool api_is_about_groups(int16_t key);

@@ -1,7 +1,12 @@
 /*
- * The binary format of groups/G/kafka-offsets. Gateways administer share groups through this
- * unlisted file. Numbers are little-endian. str8 and str16 are a length of one or two bytes,
- * followed by the bytes.
+ * ONLY FOR AN UPGRADE FROM 0.4.0, whose Kafka gateways administer share groups through this file,
+ * as does daemon/kafka/share/old_coordinator.h. When WIRE_OLDEST reaches SINCE_SHARE_ITEMS, delete
+ * all of this module but the label, which is also a stored record. Delete with it NODE_GROUP_KAFKA,
+ * BE_GROUP_KAFKA, BE_TEXT_GROUP_KAFKA_OFFSETS, permission_check_group_change() and
+ * coord_write_kafka().
+ *
+ * The binary format of the unlisted file groups/G/kafka-offsets. Numbers are little-endian. str8
+ * and str16 are a length of one or two bytes, followed by the bytes.
  *
  * A write is one change, which is applied as a whole or not at all:
  *

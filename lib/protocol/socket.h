@@ -17,7 +17,8 @@
  * of thin clients (thin.h).
  *
  * SOCKET_FILES carries file operations. SOCKET_KAFKA carries Kafka requests and responses for the
- * APIs with api.is_brokers. A frame of length 0 stands for no response, as after acks=0. Unless the
+ * APIs with api.is_brokers. A frame of length 0 stands for no response, as after acks=0. The
+ * frames of share sessions end with a ticket (share_ticket.h). Unless the
  * connection is lent (SOCKET_LEND), a record batch has one of three forms, which leave CRCs and
  * codecs to the gateway.
  *

@@ -31,7 +31,7 @@ void budget_limit_socket(const struct budget *b, int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &b->socket_bytes, sizeof(b->socket_bytes));
 }
 
-static int32_t size_fetch(struct budget *b, uint32_t uid, int32_t wanted, bool takes)
+int32_t budget_fetch_bytes(struct budget *b, uint32_t uid, int32_t wanted)
 {
 	uint64_t bytes;
 
@@ -39,20 +39,8 @@ static int32_t size_fetch(struct budget *b, uint32_t uid, int32_t wanted, bool t
 		return wanted;
 	pthread_mutex_lock(&b->lock);
 	bytes = memory_fetch_bytes(&b->memory, uid, (uint64_t)wanted);
-	if (takes)
-		memory_charge(&b->memory, MEMORY_RESPONSES, uid, bytes);
 	pthread_mutex_unlock(&b->lock);
 	return (int32_t)bytes;
-}
-
-int32_t budget_fetch_bytes(struct budget *b, uint32_t uid, int32_t wanted)
-{
-	return size_fetch(b, uid, wanted, false);
-}
-
-int32_t budget_take(struct budget *b, uint32_t uid, int32_t wanted)
-{
-	return size_fetch(b, uid, wanted, true);
 }
 
 void budget_charge(struct budget *b, uint32_t uid, size_t before, size_t after)

@@ -21,8 +21,6 @@ void budget_fini(struct budget *b);
 void budget_limit_socket(const struct budget *b, int fd);
 /* See memory_fetch_bytes(). */
 int32_t budget_fetch_bytes(struct budget *b, uint32_t uid, int32_t wanted);
-/* Like budget_fetch_bytes(), and also charges the result. */
-int32_t budget_take(struct budget *b, uint32_t uid, int32_t wanted);
 /* Changes the bytes of a response from `before` to `after`. */
 void budget_charge(struct budget *b, uint32_t uid, size_t before, size_t after);
 /* Changes the charge *charged for state that outlives a request. Returns false, and changes

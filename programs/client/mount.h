@@ -32,11 +32,6 @@ struct mount_pool {
 	_Atomic bool is_read_only; /* the mount was, when the last connection was made */
 };
 
-/* Returns an idle connection of the user that has not ended, or -1. */
-int mount_pool_take(struct mount_pool *p, const struct user *user);
-/* Takes a connection without a pending request. A full pool closes its oldest one. */
-void mount_pool_put(struct mount_pool *p, const struct user *user, int fd);
-
 struct bridge;
 
 /* Must not be copied. */

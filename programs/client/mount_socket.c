@@ -171,7 +171,8 @@ static int take_idle(struct mount_pool *p, const struct user *user)
 	return fd;
 }
 
-int mount_pool_take(struct mount_pool *p, const struct user *user)
+/* Returns an idle connection of the user that has not ended, or -1. */
+static int pool_take(struct mount_pool *p, const struct user *user)
 {
 	int fd;
 
@@ -182,7 +183,8 @@ int mount_pool_take(struct mount_pool *p, const struct user *user)
 	return fd;
 }
 
-void mount_pool_put(struct mount_pool *p, const struct user *user, int fd)
+/* Takes a connection without a pending request. A full pool closes its oldest one. */
+static void pool_put(struct mount_pool *p, const struct user *user, int fd)
 {
 	int oldest = -1;
 
@@ -216,7 +218,7 @@ static int get_connection(struct mount_call *c, struct mount_file *f)
 		disconnect(f);
 	else
 		f->user = user_named();
-	f->fd = mount_pool_take(c->mount->pool, f->user);
+	f->fd = pool_take(c->mount->pool, f->user);
 	if (f->fd >= 0)
 		return 0;
 	hello.has_user = f->user;
@@ -361,7 +363,7 @@ static void release(struct mount_file *f)
 	if (f->is_broken)
 		disconnect(f);
 	else
-		mount_pool_put(f->mount->pool, f->user, f->fd);
+		pool_put(f->mount->pool, f->user, f->fd);
 	f->fd = -1;
 }
 

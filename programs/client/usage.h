@@ -9,7 +9,5 @@
 
 /* One bit for each enum quota_key that limits this thread's user. It is 0 after an error. */
 unsigned usage_keys(const struct mount *m);
-/* The time for which this thread's user is over a byte rate, or -1 if it has no such quota. */
-int64_t usage_delay_ms(const struct mount *m, enum quota_key key);
 
 #endif

@@ -1,7 +1,6 @@
 #include "programs/kafka/call.h"
 
 #include "programs/client/shares.h"
-#include "programs/kafka/share/share.h"
 
 #include <stdio.h>
 
@@ -12,17 +11,12 @@ static void call_api_versions(struct call *q)
 	api_put_versions(q, k->has_new_gateways, k->cluster);
 }
 
-static call_handler *const handlers[API_KEY_CNT] = {
-	[API_SASL_HANDSHAKE] = call_sasl_handshake,	  [API_VERSIONS] = call_api_versions,
-	[API_SASL_AUTHENTICATE] = call_sasl_authenticate, [API_SHARE_FETCH] = call_share_fetch,
-	[API_SHARE_ACKNOWLEDGE] = call_share_fetch,
-};
-
 static call_handler *handler_of(const struct call *q)
 {
-	if (q->key == API_MIRROR_PEER)
-		return NULL;
-	return handlers[q->key];
+	return q->key == API_VERSIONS		 ? call_api_versions
+	       : q->key == API_SASL_HANDSHAKE	 ? call_sasl_handshake
+	       : q->key == API_SASL_AUTHENTICATE ? call_sasl_authenticate
+						 : NULL;
 }
 
 uint32_t client_uid(const struct client *c)
@@ -38,13 +32,9 @@ void client_print_address(const struct client *c, char ret[SOCKET_ADDRESS_LEN])
 
 enum call_place call_place(const struct call *q)
 {
-	int16_t key = q->key;
-
-	if (key == API_VERSIONS || key == API_SASL_HANDSHAKE)
-		return CALL_INLINE;
-	if (key == API_SASL_AUTHENTICATE)
-		return CALL_LOGIN;
-	return handler_of(q) ? CALL_WORKER : CALL_BROKER;
+	return q->key == API_SASL_AUTHENTICATE ? CALL_LOGIN
+	       : handler_of(q)		       ? CALL_INLINE
+					       : CALL_BROKER;
 }
 
 bool call_is_cut_off(const struct kafka *k, int16_t key)

@@ -4,20 +4,20 @@
 
 #include "lib/base/limits.h"
 #include "lib/protocol/api.h"
+#include "lib/protocol/error.h"
 #include "lib/protocol/socket.h"
 #include "programs/client/budget.h"
 #include "programs/client/listeners.h"
 #include "programs/client/mount.h"
 #include "programs/client/reporter.h"
 #include "programs/client/text.h"
-#include "programs/kafka/error.h"
 #include "programs/security/entrance.h"
 #include "programs/security/logins.h"
 
 #include <stdatomic.h>
 
 struct route;
-struct share_sessions;
+struct sessions;
 struct user;
 struct users;
 
@@ -37,7 +37,7 @@ struct kafka {
 	struct buf brokers;    /* cluster/brokers from the last status; empty if there is none */
 	struct users *users;   /* NULL: no logins, so requests run as the process's user */
 	struct logins *logins; /* NULL if `users` is */
-	struct share_sessions *share_sessions;
+	struct sessions *sessions;
 	struct route *route;
 	struct budget *budget;
 	bool lends;	/* it may lend connections to the broker; see SOCKET_LEND */
@@ -53,11 +53,9 @@ struct client {
 	const char *host;     /* this gateway's address, as seen by the client */
 	int32_t port;
 	const struct entrance *entrance;
-	int fd; /* a handler that waits polls it, to notice that the client has left */
-	bool has_share_sessions; /* it has opened one; see share_sessions_end() */
-	bool is_known;		 /* the last authentication on the connection succeeded */
-	bool has_failed_login;	 /* a failure has been reported */
-	bool expects_token;	 /* the next frame is for login_take_token() */
+	bool is_known;	       /* the last authentication on the connection succeeded */
+	bool has_failed_login; /* a failure has been reported */
+	bool expects_token;    /* the next frame is for login_take_token() */
 	/* The connection's user. NULL before the first login, or if the gateway requires none. */
 	const struct user *user;
 	/* login.required is set after a SASL login, or once a request has run as `user`. Until
@@ -93,18 +91,14 @@ void login_end(struct client *c);
 /* Handles the frame that follows version 0 of SaslHandshake. Returns false if the connection must
  * be closed. */
 MUST_CHECK bool login_take_token(struct call *q, struct word sent);
-/* Checks that the caller has mode (R_OK, W_OK) on the group. Every request must check this before
- * it uses the gateway's own state of a group. Returns a Kafka error code. */
-int login_authorize_group(const struct call *q, const char *group, int mode);
 
 /* ---- The handlers ---- */
 typedef void call_handler(struct call *q);
-call_handler call_sasl_handshake, call_sasl_authenticate, call_share_fetch;
+call_handler call_sasl_handshake, call_sasl_authenticate;
 
 enum call_place {
 	CALL_INLINE, /* the handler never blocks, and the request needs no login */
 	CALL_LOGIN,  /* the handler may block, and the request needs no login */
-	CALL_WORKER, /* the handler may block, and its thread must have entered the client's user */
 	CALL_BROKER, /* the gateway has no handler */
 };
 

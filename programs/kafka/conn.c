@@ -1,11 +1,10 @@
 #include "programs/kafka/conn.h"
 
 #include "programs/client/address.h"
-#include "programs/client/usage.h"
 #include "programs/client/user.h"
 #include "programs/kafka/account.h"
 #include "programs/kafka/limits.h"
-#include "programs/kafka/share/share.h"
+#include "programs/kafka/sessions.h"
 #include "programs/kafka/uplink.h"
 
 #include <endian.h>
@@ -21,14 +20,15 @@ struct conn {
 	struct client client;
 	struct link link;
 	struct watch watch;
-	struct loop_timer idle, stall; /* stall runs while a worker serves a request */
-	struct loop_timer waking;      /* runs while a resting connection waits for a descriptor */
-	unsigned wake_cnt;	       /* its expiries in the current wait */
+	struct loop_timer idle;
+	struct loop_timer waking; /* runs while a resting connection waits for a descriptor */
+	unsigned wake_cnt;	  /* its expiries in the current wait */
 	struct splitter splitter;
 	struct frames in, out; /* requests that have not started, and unsent responses */
 	struct uplink uplink;
 	struct conn_seat seat;
 	struct account account;
+	struct session_user sessions;
 	unsigned ended_cnt[MEMORY_POOL_CNT]; /* of the two splitters, at the last count_memory() */
 	size_t moved;			     /* bytes from and to the client since then */
 	/* Starts the connection, runs the gateway's own requests, and frees the connection. */
@@ -43,8 +43,7 @@ struct conn {
 	bool is_input_over;
 	bool is_output_over; /* a write has failed; responses are dropped */
 	bool must_close, is_closed;
-	bool is_resting;		/* see conns.h */
-	bool is_quota_known, has_quota; /* of connections; a worker sets has_quota */
+	bool is_resting;				    /* see conns.h */
 	char peer[ADDRESS_TEXT_LEN], own[ADDRESS_TEXT_LEN]; /* remote and local address */
 };
 
@@ -113,44 +112,18 @@ static void on_free(struct job *job)
 	conns_leave(all, is_resting);
 }
 
-static void on_sessions_ended(struct job *job)
-{
-	struct conn *c = CONTAINER_OF(job, struct conn, job);
-
-	c->is_working = false;
-	step(c);
-}
-
-static void enter_client(const struct conn *c)
-{
-	if (c->client.user)
-		user_enter(c->client.user);
-}
-
-/* Runs on a worker. */
-static void end_sessions(struct job *job)
-{
-	struct conn *c = CONTAINER_OF(job, struct conn, job);
-
-	enter_client(c);
-	share_sessions_end(&c->client);
-	job->run = on_sessions_ended;
-	loop_post(c->loop, job);
-}
-
-/* Frees a closed connection, unless a worker still uses it. */
+/* Frees a closed connection once the broker has closed its share sessions, and no worker uses it.
+ */
 static void free_if_unused(struct conn *c)
 {
-	if (!c->is_working && c->client.has_share_sessions) {
-		c->client.has_share_sessions = false;
-		c->job.run = end_sessions;
-		c->is_working = workers_submit(c->all->workers, &c->job);
-	}
+	uplink_flush(&c->uplink);
+	frames_clear(&c->out);
+	if (!relay_is_empty(&c->uplink.relay) && uplink_watch(&c->uplink, true))
+		return;
+	uplink_close(&c->uplink);
 	if (c->is_working || c->uplink.state == UPLINK_LOCATING)
 		return;
-	frames_clear(&c->out);
 	frame_free(c->request);
-	relay_clear(&c->uplink.relay);
 	c->job.run = on_free;
 	loop_post(c->loop, &c->job);
 }
@@ -177,12 +150,11 @@ static void close_conn(struct conn *c)
 	login_end(&c->client);
 	c->is_closed = true;
 	end_input(c);
-	uplink_close(&c->uplink);
-	frames_clear(&c->out);
+	uplink_reset(&c->uplink);
+	sessions_end(&c->client, &c->sessions, &c->uplink.relay.unsent);
 	account_close(&c->account);
 	list_remove(&c->idle.link);
 	list_remove(&c->waking.link);
-	list_remove(&c->stall.link);
 	loop_watch(c->loop, &c->watch, 0);
 	link_fini(&c->link);
 	if (c->all->kafka->logins)
@@ -256,7 +228,6 @@ static void on_worked(struct job *job)
 	struct conn *c = CONTAINER_OF(job, struct conn, job);
 
 	c->is_working = c->is_logging_in = false;
-	list_remove(&c->stall.link);
 	take_result(c);
 	step(c);
 }
@@ -266,7 +237,6 @@ static void work(struct job *job)
 {
 	struct conn *c = CONTAINER_OF(job, struct conn, job);
 
-	enter_client(c);
 	serve(c);
 	job->run = on_worked;
 	loop_post(c->loop, job);
@@ -279,65 +249,12 @@ static void start_own(struct conn *c, enum call_place place)
 		serve(c);
 	else
 		c->is_working = workers_submit(c->all->workers, &c->job);
-	c->is_logging_in = c->is_working && place == CALL_LOGIN;
+	c->is_logging_in = c->is_working;
 	if (!c->is_working)
 		take_result(c);
-	else if (place == CALL_WORKER)
-		loop_set_timer(c->loop, &c->stall, TIMER_WATCH);
 }
 
-/* The worker may wait for a broker that is no longer reachable, or that cannot commit. */
-static void on_stall(struct loop_timer *t)
-{
-	struct conn *c = CONTAINER_OF(t, struct conn, stall);
-	const struct kafka *k = c->all->kafka;
-	int16_t key = c->request->key;
-
-	if (!k->is_cut_off || (key != API_SHARE_FETCH && key != API_SHARE_ACKNOWLEDGE)) {
-		loop_set_timer(c->loop, t, TIMER_WATCH);
-		return;
-	}
-	/* The socket is closed when the worker has finished. */
-	shutdown(c->watch.fd, SHUT_RDWR);
-	end_input(c);
-	step(c);
-}
-
-/* ---- The quota of connections ---- */
-
-static void on_quota_known(struct job *job)
-{
-	struct conn *c = CONTAINER_OF(job, struct conn, job);
-
-	c->is_working = false;
-	c->uplink.stays_open = c->has_quota;
-	step(c);
-}
-
-/* Runs on a worker. */
-static void look_up_quota(struct job *job)
-{
-	struct conn *c = CONTAINER_OF(job, struct conn, job);
-
-	enter_client(c);
-	c->has_quota = usage_keys(&c->all->kafka->mount) >> QUOTA_CONNECTIONS & 1;
-	job->run = on_quota_known;
-	loop_post(c->loop, job);
-}
-
-/* The broker counts a connection by its uplink, which share fetches never open. If the
- * user has a quota, such a request therefore waits until the broker has accepted the uplink. */
-static bool is_admitted(struct conn *c)
-{
-	if (c->uplink.state == UPLINK_OPEN)
-		return true;
-	if (!c->is_quota_known) {
-		c->is_quota_known = true;
-		c->job.run = look_up_quota;
-		c->is_working = workers_submit(c->all->workers, &c->job);
-	}
-	return !c->is_working && !c->uplink.stays_open;
-}
+/* ---- The limits on connections ---- */
 
 /* Counts the connection for the user who has logged in. */
 static bool claim_seat(struct conn *c)
@@ -396,17 +313,18 @@ static bool changes_metadata(int16_t key)
 	       key == API_ALTER_SHARE_GROUP_OFFSETS || key == API_DELETE_SHARE_GROUP_OFFSETS;
 }
 
-/* Returns false if the request must wait, because decompression needs an unknown amount of memory.
- */
+/* Returns false if the request must wait, because decompression needs an unknown amount of memory,
+ * or because an earlier response may change its share session. */
 static bool start_relayed(struct conn *c, struct call *q)
 {
 	bool expands = q->key == API_PRODUCE && relay_has_compressed(*q);
 	struct frame *f;
 
-	if (expands && !account_admits(&c->account, MEMORY_REQUESTS))
+	if ((expands && !account_admits(&c->account, MEMORY_REQUESTS)) ||
+	    (api_has_share_session(q->key) && !relay_is_empty(&c->uplink.relay)))
 		return false;
 	f = frames_take(&c->in);
-	if (q->key == API_FETCH)
+	if (q->key == API_FETCH || q->key == API_SHARE_FETCH)
 		limit_fetch(c, f, q);
 	f->key = q->key;
 	f->version = q->version;
@@ -414,7 +332,10 @@ static bool start_relayed(struct conn *c, struct call *q)
 	f->may_summarize = c->uplink.summarizes;
 	if (changes_metadata(q->key))
 		f->recovery = RECOVERY_CLOSE;
-	q->in.err = q->key == API_PRODUCE ? batches_unpack(loop_codecs(c->loop), f) : 0;
+	if (q->key == API_PRODUCE)
+		q->in.err = batches_unpack(loop_codecs(c->loop), f);
+	else if (api_has_share_session(q->key))
+		q->in.err = sessions_begin(&c->client, &c->sessions, f, *q);
 	if (q->in.err) {
 		frame_free(f);
 		reject(c, q);
@@ -463,7 +384,7 @@ static bool dispatch(struct conn *c)
 		return false;
 	}
 	place = call_place(&q);
-	needs_login = place != CALL_INLINE && place != CALL_LOGIN;
+	needs_login = place == CALL_BROKER;
 	if (needs_login)
 		c->client.login.required = c->client.user;
 	if (needs_login && (login_is_missing(&c->client) || login_has_expired(&c->client))) {
@@ -476,7 +397,7 @@ static bool dispatch(struct conn *c)
 		return false;
 	} else if (place == CALL_BROKER) {
 		return start_relayed(c, &q);
-	} else if (relay_is_empty(&c->uplink.relay) && (!needs_login || is_admitted(c))) {
+	} else if (relay_is_empty(&c->uplink.relay)) {
 		c->request = frames_take(&c->in);
 		c->request->key = q.key;
 		c->request_len = c->request->bytes.len;
@@ -588,6 +509,9 @@ static void step(struct conn *c)
 		free_if_unused(c);
 		return;
 	}
+	if (c->uplink.relay.has_share_state)
+		sessions_finish(&c->client, &c->sessions, &c->uplink.relay.share_state);
+	c->uplink.relay.has_share_state = false;
 	if (c->must_close || c->account.is_evicted || c->client.login.is_revoked) {
 		close_conn(c);
 		return;
@@ -690,7 +614,7 @@ static void on_uplink(struct uplink *u)
 {
 	struct conn *c = CONTAINER_OF(u, struct conn, uplink);
 
-	if (u->is_released && !c->is_working) {
+	if (u->is_released && !c->is_working && !c->is_closed) {
 		c->is_resting = true;
 		conns_rest(c->all);
 	}
@@ -748,7 +672,6 @@ static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 	c->client = (struct client){
 		.kafka = c->all->kafka,
 		.peer = c->peer,
-		.fd = fd,
 		.login = { .fd = fd, .address = c->peer },
 		.listener = l->name,
 		.entrance = c->all->kafka->entrances[l - c->all->kafka->listeners.v],
@@ -758,8 +681,7 @@ static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 	c->watch = (struct watch){ .fd = fd, .on_event = on_event };
 	c->idle.on_due = on_idle;
 	list_init(&c->idle.link);
-	c->stall.on_due = on_stall;
-	list_init(&c->stall.link);
+	list_init(&c->sessions.owned);
 	c->waking.on_due = on_waking;
 	list_init(&c->waking.link);
 	frames_init(&c->in);

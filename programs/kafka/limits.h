@@ -41,8 +41,8 @@
 #define KAFKA_WAKES_MAX 200U
 /* Event loops. One broker thread cannot keep more of them busy. */
 #define KAFKA_LOOPS_MAX 16U
-/* One user's share of the worker threads. A ShareFetch occupies one while it waits for records. */
-#define KAFKA_WORKERS_MAX (3U * KAFKA_SHARE_SESSIONS_MAX)
+/* One user's share of the worker threads, which check logins and find the socket. */
+#define KAFKA_WORKERS_MAX 12288U
 #define KAFKA_WORKERS_IDLE_MAX 8U
 #define KAFKA_WORKER_IDLE_S 10
 #define KAFKA_STACK_BYTES (256U * 1024U)
@@ -62,24 +62,12 @@
 #define KAFKA_UNPACKED_MAX (MESSAGE_MAX_LIMIT + MIB)
 /* How often the gateway registers its address. */
 #define KAFKA_TEND_MS 2000
-/* How often a connection checks whether the broker is cut off from the group coordinators. */
+/* How often the gateway checks whether the broker is stalled. */
 #define KAFKA_WATCH_MS 1000
 /* A broker is stalled if it sends no status for this long. With the default session timeout, other
  * brokers have taken over by then. */
 #define KAFKA_SILENCE_MS 7000
-/* The topics, and the partitions, of one request. The broker has the same limit for its own. */
-#define KAFKA_OFFSETS_MAX 131072U
-/* One user's share of a gateway's share sessions. Each can occupy a worker thread. Kafka's default
- * is 2,000. */
+/* One user's share of a gateway's share sessions. Kafka's default is 2,000. */
 #define KAFKA_SHARE_SESSIONS_MAX 4096U
-/* The topics of a share consumer. Its session has an open file for each. */
-#define KAFKA_SHARE_TOPICS_MAX 1024U
-/* The records of one ShareFetch, which is the limit of `receive`, and their bytes. */
-#define KAFKA_SHARE_RECORDS_MAX 65536U
-#define KAFKA_SHARE_FETCH_BYTES (16U * MIB)
-/* The lines for `ack` of one request. A byte of the request can become a line of 350 bytes. */
-#define KAFKA_SHARE_ACK_BYTES (32U * MIB)
-/* How long a ShareFetch waits for records if one of its partitions has failed. */
-#define KAFKA_SHARE_ERROR_WAIT_MS 100
 
 #endif

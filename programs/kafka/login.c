@@ -228,16 +228,3 @@ bool login_is_anonymous(const struct client *c)
 
 	return !c->user || (name && !strcmp(name, c->user->name));
 }
-
-int login_authorize_group(const struct call *q, const char *group, int mode)
-{
-	struct refusal r = { 0 };
-
-	/* Anyone may create a group. */
-	if (!client_of(q)->user ||
-	    mount_permits(&client_of(q)->kafka->mount, mode, &r, "groups/%s/%s", group,
-			  mode & W_OK ? "commit" : "state") ||
-	    r.err == ENOENT)
-		return ERROR_NONE;
-	return error_of_group(r.err);
-}

@@ -19,7 +19,7 @@ struct watch {
 };
 
 /* All timers of a kind have the same delay, which keeps their list sorted. */
-enum timer_kind { TIMER_RETRY, TIMER_MEMORY, TIMER_WATCH, TIMER_IDLE, TIMER_KIND_CNT };
+enum timer_kind { TIMER_RETRY, TIMER_MEMORY, TIMER_IDLE, TIMER_KIND_CNT };
 
 /* Initialize link with list_init(). list_remove() cancels the timer. */
 struct loop_timer {

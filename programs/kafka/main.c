@@ -1,8 +1,8 @@
 /*
  * `topicfs kafka` is the broker's network edge for Kafka clients. It handles TLS, SASL and
- * compression, relays the data path to the broker's socket, and serves groups and administration
- * with file operations. It is a separate program, so that the broker contains neither
- * its code nor its libraries.
+ * compression, and relays all requests but those of a login to the broker's socket. It is a
+ * separate program, so that the broker contains neither its code nor its libraries, and so that
+ * connections and share sessions outlast the broker process.
  */
 #include "lib/io/bundle.h"
 #include "programs/client/address.h"
@@ -11,7 +11,7 @@
 #include "programs/kafka/nodes.h"
 #include "programs/kafka/route.h"
 #include "programs/kafka/server.h"
-#include "programs/kafka/share/share.h"
+#include "programs/kafka/sessions.h"
 #include "programs/security/secrets.h"
 
 #include <malloc.h>
@@ -195,18 +195,18 @@ int main(int argc, char **argv)
 	umask(k.umask);
 	k.listeners = o.listeners;
 	k.quit_fd = catch_signals();
-	k.share_sessions = share_sessions_new();
+	k.sessions = sessions_new();
 	k.route = route_new();
 	budget_init(&budget, o.memory_bytes);
 	k.budget = &budget;
 	k.lends = o.has_flag;
-	if (k.quit_fd < 0 || !k.share_sessions || !k.route) {
+	if (k.quit_fd < 0 || !k.sessions || !k.route) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}
 	status = run(&k, &o);
 	reporter_stop();
-	share_sessions_free(k.share_sessions);
+	sessions_free(k.sessions);
 	route_free(k.route);
 	budget_fini(&budget);
 	secrets_stop(secrets);

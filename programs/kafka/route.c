@@ -17,17 +17,14 @@ struct route {
 	char path[PATH_MAX];  /* "": unknown */
 	uint64_t socket_id;
 	atomic_int last_err;
-	struct mount_pool pool;
 };
 
 struct route *route_new(void)
 {
 	struct route *r = calloc(1, sizeof(*r));
 
-	if (r) {
+	if (r)
 		pthread_mutex_init(&r->lock, NULL);
-		pthread_mutex_init(&r->pool.lock, NULL);
-	}
 	return r;
 }
 
@@ -35,16 +32,8 @@ void route_free(struct route *r)
 {
 	if (!r)
 		return;
-	for (unsigned i = 0; i < r->pool.cnt; i++)
-		close(r->pool.idle[i].fd);
-	pthread_mutex_destroy(&r->pool.lock);
 	pthread_mutex_destroy(&r->lock);
 	free(r);
-}
-
-struct mount_pool *route_pool(struct route *r)
-{
-	return &r->pool;
 }
 
 static int connect_to(const struct kafka *k, const char *path)
@@ -102,11 +91,11 @@ int route_locate(const struct kafka *k, struct dial *d)
 	return fd >= 0 || fd == -EAGAIN ? fd : open_tunnel(k, d);
 }
 
-int route_greet(const struct client *c, const struct dial *d, int fd, bool is_internal)
+int route_greet(const struct client *c, const struct dial *d, int fd)
 {
 	struct socket_hello hello = { .service = SOCKET_KAFKA,
 				      .socket_id = d->socket_id,
-				      .reads_ahead = !is_internal,
+				      .reads_ahead = true,
 				      .may_release = d->may_release };
 	const struct user *u = c->user;
 	struct buf out = { 0 };

@@ -21,8 +21,6 @@ struct dial {
 struct route *route_new(void);
 /* Accepts NULL. */
 void route_free(struct route *r);
-/* The idle connections for the gateway's own requests. */
-struct mount_pool *route_pool(struct route *r);
 
 /* These two return a non-blocking descriptor or a negative errno. -EAGAIN means that the socket's
  * backlog is full. */
@@ -32,9 +30,8 @@ int route_connect(const struct kafka *k, struct dial *d);
 /* Looks the socket up again and connects to it, or opens the tunnel. May block. */
 int route_locate(const struct kafka *k, struct dial *d);
 
-/* Sends the hello for this client on a new descriptor. is_internal means that it carries only the
- * gateway's own requests. Returns 0 or a negative errno. */
-MUST_CHECK int route_greet(const struct client *c, const struct dial *d, int fd, bool is_internal);
+/* Sends the hello for this client on a new descriptor. Returns 0 or a negative errno. */
+MUST_CHECK int route_greet(const struct client *c, const struct dial *d, int fd);
 /* Logs why the broker cannot be reached, unless the last attempt had the same result. err is a
  * negative errno, or 0 after a success. */
 void route_report(const struct kafka *k, int err, struct word message);

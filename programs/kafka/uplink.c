@@ -62,12 +62,13 @@ static void greet(struct uplink *u, int fd)
 		u->watch.fd = fd;
 		u->state = UPLINK_GREETING;
 		u->dial.may_release = conns_are_crowded(u->all);
-		/* An idle client whose uplink stays open may have failed to log in again. */
+		/* A client whose share sessions are being closed may have failed to log in again.
+		 */
 		if (login_is_missing(u->client))
 			fail(u);
 		else if (++u->dial_cnt > KAFKA_DIALS_MAX)
 			give_up(u, -ECONNRESET, (struct word){ 0 });
-		else if (route_greet(u->client, &u->dial, fd, false))
+		else if (route_greet(u->client, &u->dial, fd))
 			pause_dial(u);
 	}
 }
@@ -183,7 +184,7 @@ static void on_lent_frame(struct uplink *u, struct frame *f)
 /* The signal is outdated if the client has sent another request meanwhile. */
 static void on_stateless(struct uplink *u)
 {
-	if (u->state != UPLINK_OPEN || !relay_is_empty(&u->relay) || u->stays_open)
+	if (u->state != UPLINK_OPEN || !relay_is_empty(&u->relay))
 		return;
 	disconnect(u, UPLINK_DOWN);
 	u->is_released = true;
@@ -294,7 +295,7 @@ void uplink_flush(struct uplink *u)
 {
 	while (u->state == UPLINK_OPEN && u->relay.unsent.cnt && !u->is_blocked && !u->is_broken)
 		send_requests(u);
-	if (u->state == UPLINK_DOWN && (u->relay.unsent.cnt || u->stays_open))
+	if (u->state == UPLINK_DOWN && u->relay.unsent.cnt)
 		dial(u);
 }
 
@@ -341,6 +342,13 @@ void uplink_init(struct uplink *u)
 	u->watch = (struct watch){ .fd = -1, .on_event = on_event };
 	u->retry.on_due = on_retry;
 	list_init(&u->retry.link);
+}
+
+void uplink_reset(struct uplink *u)
+{
+	if (u->state != UPLINK_LOCATING && (u->state != UPLINK_OPEN || !relay_is_empty(&u->relay)))
+		disconnect(u, UPLINK_DOWN);
+	relay_clear(&u->relay);
 }
 
 void uplink_close(struct uplink *u)

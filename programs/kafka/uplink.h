@@ -43,7 +43,6 @@ struct uplink {
 	struct relay relay; /* the owner adds requests to relay.unsent */
 	enum uplink_state state;
 	bool summarizes; /* see SOCKET_SUMMARIZE */
-	bool stays_open; /* the owner wants a connection even while no request is pending */
 	/* Set when the connection is closed at SOCKET_STATELESS. The owner clears it. */
 	bool is_released;
 	/* The client's bytes that the broker has returned after a loan. The owner takes them. */
@@ -66,6 +65,8 @@ void uplink_init(struct uplink *u);
 /* Closes the connection and drops the requests. The memory must stay valid for as long as the state
  * is UPLINK_LOCATING; on_change() reports the end of that. */
 void uplink_close(struct uplink *u);
+/* Drops the requests, and the connection if it has any in flight. The next request starts over. */
+void uplink_reset(struct uplink *u);
 /* Connects if necessary, and sends the unsent requests. */
 void uplink_flush(struct uplink *u);
 /* Whether the client's recent requests did not need the gateway. */

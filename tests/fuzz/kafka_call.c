@@ -2,14 +2,14 @@
  * Fuzzes Kafka protocol requests. The gateway has no mount and is shutting down, so no request
  * blocks. Every response must be complete and carry the request's correlation ID. A Produce request
  * is converted for the broker. The body of a Fetch request is converted as if it were the response.
- * The input is also parsed as the frames of a queue's `receive` file.
+ * A request of a share session gets a ticket, and the input is also parsed as if it had one.
  */
 #include "programs/kafka/call.h"
 
+#include "lib/protocol/share_ticket.h"
 #include "programs/kafka/relay/batches.h"
 #include "programs/kafka/route.h"
-#include "programs/kafka/share/exchange.h"
-#include "programs/kafka/share/share.h"
+#include "programs/kafka/sessions.h"
 #include "tests/lib/fuzz.h"
 
 #include <stdlib.h>
@@ -18,30 +18,10 @@
 /* Shared by all inputs. */
 static int quit_fd;
 
-/* Opens the share session that the request continues, with a topic whose ID is all zeros. */
-static void open_session(struct client *c, const uint8_t *data, size_t len)
-{
-	struct call q = { .ctx = c };
-	struct share_session *s;
-	struct group_ref group;
-	struct word member;
-
-	if (!api_begin(&q, data, len) ||
-	    (q.key != API_SHARE_FETCH && q.key != API_SHARE_ACKNOWLEDGE))
-		return;
-	in_group(&q, &group);
-	member = in_text(&q);
-	if (!member.len || session_get(&q, group.name, member, SESSION_OPENS, &s))
-		return;
-	CHECK(!session_add_topic(s, (uint8_t[TOPIC_ID_LEN]){ 0 }));
-	session_topic_at(s, 0)->ref = (struct topic_ref){ .name = "jobs", .partition_cnt = 3 };
-	session_put(c->kafka, s, false);
-}
-
 static void serve(const uint8_t *data, size_t len)
 {
 	struct budget budget;
-	struct kafka k = { .share_sessions = share_sessions_new(), .budget = &budget };
+	struct kafka k = { .budget = &budget };
 	struct client c = { .kafka = &k, .peer = "127.0.0.1", .listener = "", .host = "localhost" };
 	struct buf out = { 0 };
 	struct call q = { .ctx = &c, .out = &out };
@@ -52,26 +32,13 @@ static void serve(const uint8_t *data, size_t len)
 	budget_init(&budget, GIB);
 	k.route = route_new();
 	CHECK(k.route && quit_fd >= 0 && mount_init(&k.mount, "/nonexistent"));
-	CHECK(k.share_sessions);
-	open_session(&c, data, len);
 	if (call_do(&q, data, len)) {
 		CHECK(out.len >= 4 && len >= 10);
 		CHECK(!memcmp(out.data, data + 4, 4));
 	}
 	buf_fini(&out);
 	route_free(k.route);
-	share_sessions_end(&c);
-	share_sessions_free(k.share_sessions);
 	budget_fini(&budget);
-}
-
-static void parse_frames(const uint8_t *data, size_t len)
-{
-	const struct buf text = { .data = (uint8_t *)data, .len = len };
-	struct share_frame f;
-
-	for (size_t pos = 0; pos < len && !acquire_parse_frame(&text, &pos, &f);)
-		CHECK(f.cnt && f.pos + f.len == pos && pos <= len);
 }
 
 /* The frame's memory has its exact length, so that the sanitizer sees any overrun. */
@@ -111,6 +78,42 @@ static void convert_fetch(struct codecs *codecs, const struct call *q, const uin
 	pieces_clear(&pieces);
 }
 
+/* The input also serves as the state that the broker returns. */
+static void use_session(const struct call *q, const uint8_t *data, size_t len)
+{
+	struct budget budget;
+	struct kafka k = { .sessions = sessions_new(), .budget = &budget, .quit_fd = -1 };
+	struct client c = { .kafka = &k };
+	struct word rest = { (const char *)data, len };
+	struct share_ticket ticket;
+	struct session_user u;
+	struct frames closes;
+
+	if (share_ticket_take(&rest, &ticket))
+		CHECK(rest.len + ticket.state.len < len);
+	CHECK(k.sessions);
+	budget_init(&budget, GIB);
+	list_init(&u.owned);
+	frames_init(&closes);
+	for (size_t round = 0; round < 2; round++) {
+		struct frame *f = frame_of(data, len);
+
+		if (!sessions_begin(&c, &u, f, *q)) {
+			rest = frame_body(f);
+			CHECK(is_whole(f) && share_ticket_take(&rest, &ticket) && rest.len == len);
+			CHECK(ticket.state.len == (ticket.holder ? round * len : 0));
+			sessions_finish(&c, &u,
+					&(struct buf){ .data = (uint8_t *)data, .len = len });
+		}
+		frame_free(f);
+	}
+	sessions_end(&c, &u, &closes);
+	CHECK(closes.cnt <= 1);
+	frames_clear(&closes);
+	sessions_free(k.sessions);
+	budget_fini(&budget);
+}
+
 static void convert(const struct call *q, const uint8_t *data, size_t len)
 {
 	struct frame *f = frame_of(data, len);
@@ -119,6 +122,8 @@ static void convert(const struct call *q, const uint8_t *data, size_t len)
 	CHECK(codecs);
 	if (q->key == API_FETCH)
 		convert_fetch(codecs, q, data + q->in.pos, len - q->in.pos);
+	if (api_has_share_session(q->key))
+		use_session(q, data, len);
 	f->may_summarize = len & 1;
 	if (q->key == API_PRODUCE && !batches_unpack(codecs, f)) {
 		CHECK(is_whole(f) && frame_body(f).len <= SOCKET_FRAME_MAX);
@@ -139,7 +144,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		convert(&q, copy, len);
 	else
 		serve(copy, len);
-	parse_frames(copy, len);
 	free(copy);
 	return 0;
 }

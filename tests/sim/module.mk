@@ -51,10 +51,10 @@ tier_mistakes := $(addprefix tests/sim/tier/, lost_objects.c take_over.c)
 sim_TESTS += $(tier_mistakes)
 cluster_TESTS += $(tier_mistakes)
 simprograms_TESTS += $(tier_mistakes)
-# The members of Kafka groups.
-sim_TESTS += tests/sim/kafka/members.c
-cluster_TESTS += tests/sim/kafka/members.c
-simprograms_TESTS += tests/sim/kafka/members.c
+# The members of Kafka groups, and share consumers.
+sim_TESTS += tests/sim/kafka/members.c tests/sim/kafka/shares.c
+cluster_TESTS += tests/sim/kafka/members.c tests/sim/kafka/shares.c
+simprograms_TESTS += tests/sim/kafka/members.c tests/sim/kafka/shares.c
 simprograms_SRC += tests/sim/kafka/simmembers.c
 # A client that sends extreme requests.
 sim_TESTS += tests/sim/kafka/rude.c

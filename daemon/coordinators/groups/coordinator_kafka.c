@@ -1,6 +1,6 @@
 /*
- * The commits and labels of Kafka clients. For share groups, labels and deletions of offsets come
- * through the file of lib/protocol/group_file.h.
+ * The commits and labels of Kafka clients. coord_write_kafka(), next_entry() and delete_entries()
+ * are ONLY FOR AN UPGRADE FROM 0.4.0; see lib/protocol/group_file.h.
  *
  * Kafka stores whatever a client commits, so these commits skip the checks that `commit` makes on
  * offsets and metadata. Whether an offset is past the end of its log is decided here, once, and is

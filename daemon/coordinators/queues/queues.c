@@ -70,7 +70,7 @@ static void queue_free(struct coord_queue *q, int err, const char *text)
 		list_remove(pos);
 		w->queue = NULL;
 		w->mount = NULL;
-		if (err == -EHOSTUNREACH)
+		if (!w->on_wake && err == -EHOSTUNREACH)
 			host->mount->on_coordinator_lost(host, w->owner);
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &q->feeds)

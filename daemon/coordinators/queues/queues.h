@@ -5,17 +5,32 @@
 #ifndef TOPICFS_DAEMON_QUEUES_H
 #define TOPICFS_DAEMON_QUEUES_H
 
+#include "lib/base/assert.h"
+#include "lib/base/word.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
+struct be_caller;
+struct be_group;
 struct be_partition;
+struct be_why;
+struct be_worker;
 struct coordinator;
+struct host;
 struct queue_backend;
 struct queue_hooks;
 
 /* For coordinator_open(). */
 extern const struct queue_hooks queue_hooks;
 void queues_backend(struct queue_backend *ret);
+/* Like queue_backend.request(), for a worker without a file. on_wake(owner) takes the place of the
+ * mount's callbacks. */
+MUST_CHECK int queues_request(struct host *host, struct be_group *g, struct word line,
+			      const struct be_caller *c, void (*on_wake)(void *owner), void *owner,
+			      struct be_worker **w, struct be_why *why);
+/* Ends the holder's leases that have a higher token, without counting their deliveries. */
+void queues_return_after(struct be_group *g, const char *holder, uint64_t token);
 /* The partition may have new records. */
 void queues_on_risen(struct be_partition *p);
 /* Call in each round. */

@@ -258,7 +258,7 @@ static void apply_line(struct acks *a)
 			queue_explain(LIST_ENTRY(pos, struct queue_entry, of_holder), reason.text,
 				      reason.len);
 	if (l->verb == ACK_RETURN && a->holder)
-		holder_return(a->holder, 0);
+		holder_return(a->holder, 0, UINT64_MAX);
 	else if (!*l->topic && a->holder)
 		holder_release(a->q->c, a->holder, l->delay_ms);
 	for (int64_t off = l->from; off < l->to; off++) {

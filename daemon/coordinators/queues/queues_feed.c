@@ -274,7 +274,10 @@ void worker_wake(const struct be_worker *w)
 {
 	struct host *host = w->queue->c->host;
 
-	host->mount->on_member(host, w->owner);
+	if (w->on_wake)
+		w->on_wake(w->owner);
+	else
+		host->mount->on_member(host, w->owner);
 }
 
 uint32_t worker_limit(const struct be_worker *w)
@@ -415,17 +418,26 @@ struct queue_holder *holder_find(struct coord_queue *q, const char *name, bool c
 	return &h->leases;
 }
 
-void holder_return(struct queue_holder *h, uint64_t token)
+void holder_return(struct queue_holder *h, uint64_t first, uint64_t last)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &h->leases) {
 		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
 		struct coord_part *part = qpart_of_entry(e);
 
-		if (token && e->lease.token != token)
+		if (e->lease.token < first || e->lease.token > last)
 			continue;
 		queue_return(e);
 		qpart_changed(part);
 	}
+}
+
+void queues_return_after(struct be_group *g, const char *holder, uint64_t token)
+{
+	struct coord_queue *q = coord_group_of(g)->queue;
+	struct queue_holder *h = q ? holder_find(q, holder, false) : NULL;
+
+	if (h && token < UINT64_MAX)
+		holder_return(h, token + 1, UINT64_MAX);
 }
 
 void holder_release(struct coordinator *c, struct queue_holder *h, int64_t delay_ms)

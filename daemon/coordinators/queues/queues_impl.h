@@ -158,6 +158,7 @@ struct be_worker {
 	struct be_member *member;  /* NULL for `receive` */
 	struct coord_mount *mount; /* of a stream in a cluster */
 	void *owner;
+	void (*on_wake)(void *owner); /* NULL if it has a file */
 	struct list link, of_readers, of_watchers, of_confirming;
 	struct identity who; /* owned */
 	uint32_t node;
@@ -269,8 +270,8 @@ void feed_dispatch(struct coord_feed *f);
 struct queue_holder *holder_find(struct coord_queue *q, const char *name, bool creates);
 /* Fails all leases of the holder. A negative delay selects the backoff. */
 void holder_release(struct coordinator *c, struct queue_holder *h, int64_t delay_ms);
-/* Ends the leases with this token, or all of them for 0, without counting their deliveries. */
-void holder_return(struct queue_holder *h, uint64_t token);
+/* Ends the leases with the tokens from `first` to `last`, without counting their deliveries. */
+void holder_return(struct queue_holder *h, uint64_t first, uint64_t last);
 
 /* ---- queues_scan.c ---- */
 

@@ -1,5 +1,5 @@
 /*
- * The workers of a queue: open streams and open `receive` files.
+ * The workers of a queue: open streams, open `receive` files and share consumers.
  */
 #include "daemon/coordinators/queues/queues_impl.h"
 
@@ -117,7 +117,7 @@ static void undo_take(struct be_worker *w)
 	struct queue_holder *h = w->member ? &w->leases : holder_find(w->queue, w->taker, false);
 
 	if (w->token && h)
-		holder_return(h, w->token);
+		holder_return(h, w->token, w->token);
 }
 
 /* A stream on the socket ends with its broker process. Its leases continue like those of `receive`,
@@ -257,27 +257,38 @@ static int set_request(struct be_worker *w, const char *text, size_t len, struct
 	return 0;
 }
 
-static int request(void *ctx, struct be_group *bg, const char *text, size_t len,
-		   const struct be_caller *c, void *owner, struct be_worker **w,
-		   struct be_receive *ret, struct be_why *why)
+int queues_request(struct host *host, struct be_group *bg, struct word line,
+		   const struct be_caller *c, void (*on_wake)(void *owner), void *owner,
+		   struct be_worker **w, struct be_why *why)
 {
-	static const enum view_format formats[] = { VIEW_JSON, VIEW_JSONL, VIEW_BATCH };
 	struct coord_group *g = coord_group_of(bg);
 	struct be_worker *own = *w && (*w)->queue ? *w : NULL;
-	int r = coord_refuse_away(coordinator_of(ctx), g, why);
+	int r = coord_refuse_away(coordinator_of(host), g, why);
 
 	if (!r && !own)
 		r = g->queue ? worker_new(g->queue, c, owner, &own) : coord_refuse_group(why);
 	if (r || !own)
 		return r;
-	r = set_request(own, text, len, why);
+	own->on_wake = on_wake;
+	r = set_request(own, line.text, line.len, why);
 	if (own != *w && (r || *w))
-		close_worker(ctx, r ? own : *w, BE_CLOSE_FINAL);
-	if (r)
-		return r;
-	*w = own;
-	*ret = (struct be_receive){ formats[own->request.format], (size_t)own->request.bytes };
-	return 0;
+		close_worker(host, r ? own : *w, BE_CLOSE_FINAL);
+	if (!r)
+		*w = own;
+	return r;
+}
+
+static int request(void *ctx, struct be_group *g, const char *text, size_t len,
+		   const struct be_caller *c, void *owner, struct be_worker **w,
+		   struct be_receive *ret, struct be_why *why)
+{
+	static const enum view_format formats[] = { VIEW_JSON, VIEW_JSONL, VIEW_BATCH };
+	int r = queues_request(ctx, g, (struct word){ text, len }, c, NULL, owner, w, why);
+
+	if (!r)
+		*ret = (struct be_receive){ formats[(*w)->request.format],
+					    (size_t)(*w)->request.bytes };
+	return r;
 }
 
 /* ---- Reading ---- */

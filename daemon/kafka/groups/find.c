@@ -73,7 +73,7 @@ static void find(struct request *r, int8_t key_type, const struct gateways *all)
 		out_found(&r->q, key, ERROR_NONE, choose(all, word_of(name), avoids_self));
 }
 
-static bool is_cut_off(struct host *host)
+bool groups_are_cut_off(struct host *host)
 {
 	const struct be_topic *t = host_topic_find(host, OFFSETS_TOPIC);
 
@@ -108,9 +108,9 @@ void groups_find_coordinator(struct request *r)
 		q->in.err = -EMSGSIZE;
 	/* A broker that is cut off can only guess. If the client asks again, the guess was wrong.
 	 */
-	if (r->connection->was_sent_away && is_cut_off(r->host))
+	if (r->connection->was_sent_away && groups_are_cut_off(r->host))
 		q->in.err = -ENOTCONN;
-	r->connection->was_sent_away = is_cut_off(r->host);
+	r->connection->was_sent_away = groups_are_cut_off(r->host);
 	if (q->version >= 1)
 		out_i32(q, 0); /* throttle time */
 	if (q->version >= 4)

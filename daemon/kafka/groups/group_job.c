@@ -1,7 +1,7 @@
 #include "daemon/kafka/groups/group_job.h"
 
 #include "daemon/kafka/gateways.h"
-#include "daemon/kafka/share/share_group.h"
+#include "daemon/kafka/share/share_items.h"
 #include "raft/metadata/versions/table.h"
 
 #include <errno.h>
@@ -13,7 +13,7 @@
 
 static void route(struct request *r);
 
-static void job_free(struct request *r)
+void group_job_free(struct request *r)
 {
 	struct group_job *j = r->state;
 
@@ -24,8 +24,37 @@ static void job_free(struct request *r)
 	buf_fini(&j->query.response);
 	buf_fini(&j->found);
 	share_calls_free(j);
+	share_lease_leave(j);
 	caller_fini(&j->known);
+	timer_cancel(&j->alarm);
 	free(j);
+}
+
+static void on_alarm(struct timer *t)
+{
+	group_job_wake(CONTAINER_OF(t, struct group_job, alarm));
+}
+
+void group_job_sleep(struct group_job *j, int64_t due_ms)
+{
+	struct host *host = j->r->host;
+
+	PRE(!j->is_asleep);
+	if (j->is_hurried || due_ms <= host->mono_us / 1000)
+		return;
+	j->is_asleep = true;
+	j->alarm.fire = on_alarm;
+	timer_arm(&host->timers, &j->alarm, due_ms);
+	request_suspend(j->r);
+}
+
+void group_job_wake(struct group_job *j)
+{
+	if (!j->is_asleep)
+		return;
+	j->is_asleep = false;
+	timer_cancel(&j->alarm);
+	request_resume(j->r);
 }
 
 /* ---- The steps of an item ---- */
@@ -202,6 +231,7 @@ static void route(struct request *r)
 	j->is_away = j->term < 0 && r->host->groups && (j->stays || may_be_too_new(r));
 	j->error = r->err = 0;
 	share_calls_free(j);
+	share_lease_leave(j);
 	/* A client that has left may have sent a later request on another connection. */
 	if (!r->connection || (j->term < 0 && !j->is_away && !r->host->cluster)) {
 		time_out(j);
@@ -306,7 +336,8 @@ static void accept_item(struct group_job *j, struct forward_origin *origin)
 	/* The client may rely on a topic or a rule that the sender already knows. */
 	if (j->term < 0 || index > applied_index(j->r->host))
 		turn_away(j);
-	else if (origin->is_overtaken)
+	/* A copy of a lease must not take back the records that the original has delivered. */
+	else if (origin->is_overtaken || (origin->is_repeated && api_has_share_session(j->q.key)))
 		origin->verdict = FORWARDED_OUTDATED;
 	else
 		run(j->r);
@@ -326,7 +357,7 @@ struct group_job *group_job_new(struct request *r, group_step *serve)
 	list_init(&j->waiter.link);
 	list_init(&j->call_list);
 	r->state = j;
-	r->on_free = job_free;
+	r->on_free = group_job_free;
 	r->is_changing = changes_offsets(r->q.key);
 	if (forward_origin(r)) {
 		accept_item(j, forward_origin(r));

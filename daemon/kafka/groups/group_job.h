@@ -52,7 +52,10 @@ struct group_job {
 	bool has_begun, has_created;
 	bool has_offsets; /* the result depends on the group's offsets */
 
-	/* For share/share_group.h. */
+	/* For share/. */
+	struct exchange *exchange;   /* the request of share_fetch.c */
+	struct share_lessee *lessee; /* of the current item */
+	bool is_hurried;	     /* the client has left, or this process is about to end */
 	struct hash_table calls;
 	struct list call_list;
 	struct caller known;
@@ -66,7 +69,8 @@ struct group_job {
 
 	/* Private. */
 	group_step *serve, *done;
-	bool is_waiting;
+	bool is_waiting, is_asleep;
+	struct timer alarm;
 	uint8_t nonce[16];
 	uint16_t umask;
 	size_t item_pos;
@@ -85,6 +89,11 @@ struct group_job {
 /* Returns NULL if there is nothing to split, because the request is a forwarded item or has failed.
  */
 struct group_job *group_job_new(struct request *r, group_step *serve);
+/* The request's on_free. */
+request_step group_job_free;
+/* Delays the request's next step until due_ms or group_job_wake(), unless the job is hurried. */
+void group_job_sleep(struct group_job *j, int64_t due_ms);
+void group_job_wake(struct group_job *j);
 /* Runs an item on the coordinator of a group or a shard. `done` then finds the result in j->q.out.
  */
 void group_job_send(struct group_job *j, struct word group_id, struct word item, group_step *done);

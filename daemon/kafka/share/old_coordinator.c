@@ -1,6 +1,7 @@
 #include "daemon/kafka/share/old_coordinator.h"
 
 #include "daemon/kafka/connection.h"
+#include "daemon/kafka/share/share_items.h"
 #include "lib/protocol/files.h"
 #include "lib/protocol/lag.h"
 
@@ -60,6 +61,34 @@ static int send_request(struct old_stream *s, enum files_op op, struct buf frame
 	return r;
 }
 
+/* Converts the batch format of `receive`, unless `frames` is NULL. Returns false if the last frame
+ * is incomplete. */
+static bool convert_frames(const struct buf *text, struct buf *frames, uint64_t *ret_token)
+{
+	struct word line, w[6] = { 0 };
+	struct share_frame f;
+	char token[17];
+
+	for (size_t pos = 0; text_line(text, &pos, &line); pos += f.len) {
+		for (size_t i = 0; i < ARRAY_CNT(w); i++)
+			text_word(&line, &w[i]);
+		f = (struct share_frame){ .partition = (uint32_t)word_uint(w[0]),
+					  .off = (int64_t)word_uint(w[1]),
+					  .cnt = (uint32_t)word_uint(w[2]),
+					  .deliveries = (uint32_t)word_uint(w[3]),
+					  .len = (uint32_t)word_uint(w[5]) };
+		if (pos + f.len > text->len)
+			return false;
+		if (!frames)
+			continue;
+		snprintf(token, sizeof(token), "%.*s", (int)w[4].len, w[4].text ?: "");
+		*ret_token = strtoull(token, NULL, 16);
+		share_frame_put(&f, frames);
+		buf_put(frames, text->data + pos, f.len);
+	}
+	return true;
+}
+
 /* Returns the result of the call, or -EINPROGRESS after it has sent another request. */
 static int on_response(struct old_stream *s, const struct files_response *a)
 {
@@ -68,9 +97,12 @@ static int on_response(struct old_stream *s, const struct files_response *a)
 
 	snprintf(call->why.text, sizeof(call->why.text), "%.*s", (int)a->message.len,
 		 a->message.text);
+	/* Only `receive` is non-blocking. It has no record, or not yet the rest of one. */
+	if (op == FILES_READ && a->err == -EAGAIN)
+		return call->data.len ? send_request(s, FILES_WAIT, (struct buf){ 0 }) : -ENOMSG;
 	/* If an earlier write has succeeded, the call is neither done nor not done. */
 	if (a->err)
-		return s->written ? -EHOSTUNREACH : a->err;
+		return s->written && op == FILES_WRITE ? -EHOSTUNREACH : a->err;
 	s->written += s->q.data.len;
 	buf_put(&call->data, a->data.text, a->data.len);
 	if (buf_err(&call->data) || op == FILES_LIST)
@@ -78,6 +110,8 @@ static int on_response(struct old_stream *s, const struct files_response *a)
 	if (s->written < s->text.len)
 		return send_request(s, FILES_WRITE, (struct buf){ 0 });
 	if (s->q.flags == O_WRONLY || (op == FILES_READ && !a->data.len))
+		return 0;
+	if (s->q.flags & O_NONBLOCK && op == FILES_READ && convert_frames(&call->data, NULL, NULL))
 		return 0;
 	return send_request(s, FILES_READ, (struct buf){ 0 });
 }
@@ -226,5 +260,18 @@ int old_set_label(struct group_job *j)
 	group_label_put(&(struct group_label){ .id = j->id }, &change);
 	r = buf_err(&change) ?: old_write(j, GROUP_FILE_OFFSETS, word_of_buf(&change), &why);
 	buf_fini(&change);
+	return r;
+}
+
+int old_receive(struct group_job *j, struct word request, struct buf *frames, uint64_t *ret_token)
+{
+	const struct buf *text;
+	struct be_why why;
+	int r = use_file(j, "receive", O_RDWR | O_NONBLOCK, request, &text, &why);
+
+	if (!r && (!convert_frames(text, frames, ret_token) || buf_err(frames))) {
+		buf_reset(frames);
+		return -EIO;
+	}
 	return r;
 }

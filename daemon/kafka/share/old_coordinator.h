@@ -25,6 +25,10 @@ MUST_CHECK int old_get_lag(struct group_job *j, struct buf *rows, struct be_why 
 MUST_CHECK int old_delete_offsets(struct group_job *j, const struct be_topic *t,
 				  struct be_why *why);
 MUST_CHECK int old_set_label(struct group_job *j);
+/* Leases records with a request for `receive`, and appends them as frames of share_items.h. Fails
+ * with -ENOMSG if there are none. */
+MUST_CHECK int old_receive(struct group_job *j, struct word request, struct buf *frames,
+			   uint64_t *ret_token);
 
 /* Accepts NULL. */
 void old_stream_free(struct old_stream *s);

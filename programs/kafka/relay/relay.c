@@ -1,6 +1,7 @@
 #include "programs/kafka/relay/relay.h"
 
 #include "lib/protocol/api.h"
+#include "lib/protocol/share_ticket.h"
 #include "lib/record/record_wire.h"
 #include "programs/kafka/limits.h"
 
@@ -38,6 +39,8 @@ void relay_clear(struct relay *r)
 {
 	frames_clear(&r->sent);
 	frames_clear(&r->unsent);
+	buf_fini(&r->share_state);
+	r->has_share_state = false;
 	drop_pieces(r);
 }
 
@@ -52,10 +55,15 @@ bool relay_is_full(const struct relay *r)
 	       r->sent.len + r->unsent.len >= KAFKA_IN_FLIGHT_BYTES;
 }
 
+static bool is_fetch(const struct frame *f)
+{
+	return f->key == API_FETCH || f->key == API_SHARE_FETCH;
+}
+
 static bool only_fetches(const struct frames *q)
 {
 	LIST_FOREACH(l, &q->list)
-		if (LIST_ENTRY(l, struct frame, link)->key != API_FETCH)
+		if (!is_fetch(LIST_ENTRY(l, struct frame, link)))
 			return false;
 	return true;
 }
@@ -67,14 +75,19 @@ bool relay_only_fetches(const struct relay *r)
 
 bool relay_is_fetching(const struct relay *r)
 {
-	return r->sent.cnt && frames_first(&r->sent)->key == API_FETCH;
+	return r->sent.cnt && is_fetch(frames_first(&r->sent));
 }
 
 uint8_t *relay_fetch_limit(struct frame *request, struct call q)
 {
-	/* The replica ID, the maximum wait and min_bytes precede it. */
-	size_t pos = FRAME_PREFIX_LEN + q.in.pos + (q.version < 15 ? 4 : 0) + 4 + 4;
+	size_t pos;
 
+	if (q.key == API_SHARE_FETCH) {
+		in_text(&q);
+		in_text(&q);
+	}
+	/* The replica ID or the session's epoch, the maximum wait and min_bytes precede it. */
+	pos = FRAME_PREFIX_LEN + q.in.pos + (q.version < 15 ? 4 : 0) + 4 + 4;
 	return pos + 4 <= request->bytes.len ? request->bytes.data + pos : NULL;
 }
 
@@ -128,6 +141,21 @@ static void count_plain(struct relay *r, const struct frame *request, size_t res
 		r->plain_cnt += (unsigned)weight;
 }
 
+static int take_ticket(struct relay *r, struct frame *response)
+{
+	struct word body = frame_body(response);
+	struct share_ticket ticket;
+
+	if (!share_ticket_take(&body, &ticket))
+		return -EBADMSG;
+	buf_reset(&r->share_state);
+	buf_put(&r->share_state, ticket.state.text, ticket.state.len);
+	r->has_share_state = true;
+	response->bytes.len = FRAME_PREFIX_LEN + body.len;
+	socket_frame_end(&response->bytes, 0);
+	return buf_err(&r->share_state);
+}
+
 int relay_respond(struct relay *r, struct codecs *codecs, struct frame *response,
 		  struct frames *out)
 {
@@ -139,6 +167,8 @@ int relay_respond(struct relay *r, struct codecs *codecs, struct frame *response
 		return take_piece(r, codecs, response);
 	request = frames_take(&r->sent);
 	err = request ? 0 : -EBADMSG;
+	if (!err && api_has_share_session(request->key))
+		err = take_ticket(r, response);
 	if (!err && request->key == API_FETCH) {
 		err = batches_pack(codecs, request, r->pieces, response, out);
 		drop_pieces(r);
@@ -161,6 +191,8 @@ static int recover(struct frame *f)
 		return 0;
 	if (f->recovery == RECOVERY_CLOSE)
 		return -ECONNABORTED;
+	if (api_has_share_session(f->key))
+		f->bytes.data[f->bytes.len - 1] |= TICKET_IS_REPEATED;
 	if (f->recovery != RECOVERY_TIME_OUT)
 		return ++f->crash_cnt > KAFKA_RESENDS_MAX ? -ELOOP : 0;
 	f->is_answered = true;

@@ -11,9 +11,11 @@
 struct relay {
 	/* Oldest first; `sent` precedes `unsent`. A partly written request is in `unsent`. */
 	struct frames sent, unsent;
-	struct pieces *pieces; /* owned; NULL while there are none */
-	bool expects_piece;    /* the last frame was SOCKET_AHEAD */
-	unsigned plain_cnt;    /* recent requests in a row that were plain; see KAFKA_LEND_AFTER */
+	struct pieces *pieces;	/* owned; NULL while there are none */
+	bool expects_piece;	/* the last frame was SOCKET_AHEAD */
+	struct buf share_state; /* from the ticket of a response; the owner takes it */
+	bool has_share_state;
+	unsigned plain_cnt; /* recent requests in a row that were plain; see KAFKA_LEND_AFTER */
 };
 
 void relay_init(struct relay *r);
@@ -22,13 +24,13 @@ void relay_clear(struct relay *r);
 bool relay_is_empty(const struct relay *r);
 /* Whether further requests must wait. */
 bool relay_is_full(const struct relay *r);
-/* Whether every request, if there is any, is a Fetch. */
+/* Whether every request, if there is any, is a Fetch or a ShareFetch. */
 bool relay_only_fetches(const struct relay *r);
-/* Whether the oldest request is a Fetch. */
+/* Whether the oldest request is a Fetch or a ShareFetch. */
 bool relay_is_fetching(const struct relay *r);
 
 /* In the next two, q is at the start of the request's body. */
-/* The max_bytes field of a Fetch request, or NULL if the request is too short. */
+/* The max_bytes field of a Fetch or ShareFetch request, or NULL if the request is too short. */
 uint8_t *relay_fetch_limit(struct frame *request, struct call q);
 /* Whether a Produce request has a compressed batch. */
 bool relay_has_compressed(struct call q);

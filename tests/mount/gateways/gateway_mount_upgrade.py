@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Gateways and commands work on the mount of a 0.4.0 broker, through its socket and through its
-tunnel, and continue when a reload upgrades that broker."""
+tunnel, and continue when a reload upgrades that broker. A Kafka gateway is upgraded after its
+broker, so the one of 0.4.0 must continue too."""
 import json
 import os
 
@@ -43,10 +44,12 @@ for each in cluster:
 with cluster:
     os.rename(cluster[2].data + "/socket", cluster[2].data + "/moved")
     for broker in cluster[1], cluster[2]:
-        with Web(mount=broker.mnt) as http, Kafka(mount=broker.mnt) as gateway:
-            wait_until(lambda b=broker, g=gateway: g.address.encode() in b.read("cluster/brokers"))
-            use_everything(broker, http, gateway, f"before{broker.number}")
+        with (Web(mount=broker.mnt) as http, Kafka(mount=broker.mnt) as gateway,
+              Kafka(mount=broker.mnt, binary=release("47e0a9ce")) as old):
+            wait_until(lambda b=broker: b.read("cluster/brokers").count(b" kafka=") >= 1)
+            use_everything(broker, http, old, f"before{broker.number}")
             broker.install(TOPICFS)
             broker.reload()
             broker.assert_runs_installed()
             use_everything(broker, http, gateway, f"after{broker.number}")
+            use_everything(broker, http, old, f"old{broker.number}")

@@ -48,6 +48,9 @@ with Broker(), Kafka("--tokens", "tokens") as kafka:
     assert "own.dlq" in rejecter.response["Topics"][0]["Partitions"][0]["AckMessage"]
     assert_eq({("t", 0): (0, 3)}, user.starts("own"))
 
+    # A user who may only produce sees the topic, so it is the queue that rejects the fetch.
+    os.chmod(topic("t"), 0o733)
+    assert_eq(([], {0: TOPIC_DENIED}), (other.fetch(), other.errors()))
     os.chmod(topic("t"), 0o700)
     assert_eq(([], {0: TOPIC_DENIED}), (other.fetch(), other.errors()))
     assert_eq(TOPIC_DENIED, user.beat("g", "n", 0, ["t"])["ErrorCode"])

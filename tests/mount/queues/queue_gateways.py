@@ -61,7 +61,9 @@ def check_permissions():
 def check_waiting_workers(replace_broker):
     """An HTTP request keeps `receive` open only while it waits."""
     def open_cnt():
-        cnt = int(re.search(r"(?m)^topicfs_files_open (\d+)", text_of(MNT + "/metrics"))[1])
+        text = text_of(MNT + "/metrics")
+        cnt = sum(map(int, re.findall(r"(?m)^topicfs_(?:files_open|kafka_fetches_waiting) (\d+)",
+                                      text)))
         return cnt - tunnel_cnt(web) - tunnel_cnt(kafka)
 
     with concurrent.futures.ThreadPoolExecutor() as pool:

@@ -137,18 +137,16 @@ def check_connections():
         assert_eq(True, is_served(first))
         with connect(ANNA) as second, connect(BOB) as bob:
             assert_eq((False, True), (is_served(second), is_served(bob)))
-        # For this topic's ID, the gateway asks the broker on a connection of its own.
         first.send(90, 0, b"\0\2\2g\2\2t\1\0\0\0")
         assert first.receive().count(first.topic_id("t"))
         with connect(ANNA) as second:
-            assert_eq(False, is_served(second, 21, bytes(8)), "the gateway serves DeleteRecords")
+            assert_eq(False, is_served(second, 21, bytes(8)))
         assert_eq(1, usage(ANNA)["connections"]["used"])
     wait_until(lambda: not usage(ANNA)["connections"]["used"])
     with connect(ANNA) as c:
         assert_eq((True, 1), (is_served(c, 21, bytes(8)), usage(ANNA)["connections"]["used"]))
         run(TOPICFS, "reload", MNT, cwd="/")
-        wait_until(lambda: usage(ANNA)["connections"]["used"])
-        assert_eq(True, is_served(c, 21, bytes(8)))
+        assert_eq((True, 1), (is_served(c, 21, bytes(8)), usage(ANNA)["connections"]["used"]))
     set_quotas("remove user=*")
 
 

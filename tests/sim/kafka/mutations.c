@@ -2,6 +2,7 @@
  * Sends randomly damaged Kafka requests to the brokers of a simulated cluster. A broker may respond
  * or hang up, but it must not crash, leak or stop serving. tests/fuzz/stream.c covers the framing.
  */
+#include "lib/protocol/share_ticket.h"
 #include "lib/record/record_wire.h"
 #include "tests/lib/add_original.h"
 #include "tests/sim/kafka/simsocket.h"
@@ -18,6 +19,7 @@
 /* The transactional producer that the last InitProducerId has named. */
 static int64_t producer_id;
 static int16_t producer_epoch;
+static uint8_t topic_id[16];
 
 static void out_batch(struct call *q, char field)
 {
@@ -58,7 +60,8 @@ static void out_batch(struct call *q, char field)
  * 2, N is the 32-bit value -1, and E is the name of a setting. U, K and D are the entity type,
  * the key and the value of a quota. S is the iterations, salt and salted password of SCRAM. z is an
  * empty string. U, K and E also serve as the names of groups. o and O are r and R with an original,
- * and s is a summary.
+ * and s is a summary. G is a share group, g its resource type, L and M one of its settings with a
+ * value, I the topic's id, and A the type of an acknowledgment.
  */
 static const struct {
 	enum api_key key;
@@ -101,6 +104,17 @@ static const struct {
 	{ API_CONSUMER_GROUP_HEARTBEAT, 1, "Kxinnm[Txne" },
 	{ API_CONSUMER_GROUP_HEARTBEAT, 0, "Kx3nnNnn[u[i]" },
 	{ API_SHARE_GROUP_HEARTBEAT, 1, "Exin[T" },
+	{ API_SHARE_FETCH, 1, "Gxii1m33[I[ie]]e" },
+	{ API_SHARE_FETCH, 2, "Gx1i1m33bb[I[i[qqA]]][I[1]" },
+	{ API_SHARE_ACKNOWLEDGE, 1, "Gx1[I[i[qqA]]]" },
+	{ API_SHARE_ACKNOWLEDGE, 2, "GxNV[I[i[qqA]]]" },
+	{ API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, "[G[T[i]]" },
+	{ API_DESCRIBE_SHARE_GROUP_OFFSETS, 1, "[Gn]" },
+	{ API_ALTER_SHARE_GROUP_OFFSETS, 0, "G[T[iq]]" },
+	{ API_DELETE_SHARE_GROUP_OFFSETS, 0, "G[T]" },
+	{ API_DESCRIBE_CONFIGS, 4, "[gG[L]VV" },
+	{ API_ALTER_CONFIGS, 0, "[gG[LMV" },
+	{ API_INCREMENTAL_ALTER_CONFIGS, 1, "[gG[LbM]]b" },
 	{ API_OFFSET_COMMIT, 2, "xNzq[T[iqx" },
 	{ API_OFFSET_COMMIT, 10, "K3xn[u[iqix]]" },
 	{ API_TXN_OFFSET_COMMIT, 3, "xKP3xn[T[iqix]]" },
@@ -155,6 +169,28 @@ static void out_scram(struct call *q)
 	out_i32(q, 4096);
 	out_bytes(q, "salt", 4);
 	out_bytes(q, salted_password, sizeof(salted_password));
+}
+
+static void out_share_field(struct call *q, char field)
+{
+	if (field == 'g')
+		out_i8(q, 32);
+	else if (field == 'I')
+		buf_put(q->out, topic_id, sizeof(topic_id));
+	else if (field == 'A')
+		out_bytes(q, "\1", 1);
+	else
+		out_str(q, field == 'G'	  ? "queue"
+			   : field == 'L' ? "share.auto.offset.reset"
+					  : "earliest");
+}
+
+/* The session expects epoch 1, and has no partition yet. */
+static void out_ticket(struct call *q)
+{
+	static const char state[1 + 4 + 8] = { 1, 1 };
+
+	share_ticket_put(&(struct share_ticket){ { state, sizeof(state) }, 4096, 1, 0 }, q->out);
 }
 
 static void out_field(struct call *q, char field)
@@ -239,9 +275,11 @@ static int send_one(struct program *p, struct simsocket *s, unsigned kind, unsig
 	for (const char *field = requests[kind].form; *field; field++) {
 		if (creates && !cnt_pos && strchr("13N", *field))
 			cnt_pos = q->out->len;
-		out_field(q, *field);
+		(strchr("gIAGLM", *field) ? out_share_field : out_field)(q, *field);
 	}
 	out_tags(q);
+	if (api_has_share_session(requests[kind].key))
+		out_ticket(q);
 	for (unsigned i = 0; i < mutation_cnt; i++)
 		mutate(p, q->out, body);
 	if (creates)
@@ -262,6 +300,7 @@ static void damaged_requests(struct program *p)
 	struct simsocket *s = NULL;
 
 	script_make_topic(p, TOPIC, 2);
+	memcpy(topic_id, metadata_find_topic(script_metadata(p->c), TOPIC)->id, sizeof(topic_id));
 	script_make_topic(p, EXPANDING_TOPIC, 1);
 	script_put(p, EXPANDING_TOPIC "/config", "compression.type=uncompressed\n");
 	for (unsigned i = 0; i < ROUNDS; i++) {
