@@ -186,7 +186,7 @@ int tenure_replay(struct be_partition *log, tenure_visit_fn *visit, void *ctx, c
 	while (!r && (result = part_cursor_next(&cursor, &got)) != READ_END)
 		r = got.err ?: visit(ctx, &got, result == READ_DAMAGED);
 	if (r && message)
-		snprintf(message, SENTENCE_MAX, "%.100s partition %u at offset %lld: %.200s",
+		snprintf(message, SENTENCE_MAX, "%.60s partition %u at offset %lld: %.200s",
 			 log->topic->name, log->number, (long long)got.from,
 			 got.err ? got.why.text : log_errno_name(r));
 	return r;
