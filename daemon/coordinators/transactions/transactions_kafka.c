@@ -52,7 +52,8 @@ int transactions_now(struct transactions *all, struct txn_moment *ret)
 	}
 	if (r)
 		return -EHOSTUNREACH;
-	*ret = (struct txn_moment){ part_epoch(home), part_written(home) };
+	/* A single broker's epoch stays 0, as it was before the log existed. */
+	*ret = (struct txn_moment){ home->replica ? part_epoch(home) : 0, part_written(home) };
 	return 0;
 }
 
