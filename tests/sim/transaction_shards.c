@@ -182,7 +182,7 @@ static void unfinished_commits_survive_the_switch(struct program *p)
 	MUST(p, find_id(c, "small")->commit_cnt && find_id(c, "x")->commit_cnt);
 	script_start(p, lost);
 	UNTIL(p, find_id(c, "small") && !find_id(c, "small")->commit_cnt && find_id(c, "x") &&
-			 list_is_empty(&find_id(c, "x")->all->kafka.commits));
+			 list_is_empty(&find_id(c, "x")->all->stages.commits));
 	UNTIL(p, simcluster_is_whole(c));
 	WHILE_MS(p, 1000, end_of(c, part) == 2 || end_of(c, part) < 0);
 	transact_disconnect(&k);
@@ -368,7 +368,7 @@ static void a_remote_data_log_is_trimmed(struct program *p)
 	/* Broker 0 watches the log for a few seconds after its last use. */
 	program_sleep(p, 5000000);
 	stage(&k, 0, 1, LARGE_KEY_LEN);
-	transactions_at(host_of(p->c, 4)->transactions, shard)->kafka.trim_ms = INT64_MAX;
+	transactions_at(host_of(p->c, 4)->transactions, shard)->stages.trim_ms = INT64_MAX;
 	SUCCEED(&k, transact_finish(&k, false));
 	program_sleep(p, 500000);
 	simcluster_kill(p->c, 4, false);

@@ -232,8 +232,7 @@ static enum commit_result search(struct commit_target *t, int64_t *budget,
 		t->stored_cnt = cnt;
 	}
 	t->is_in_doubt = false;
-	/* After a crash of the process alone, an unreplicated log has records that are not synced.
-	 */
+	/* A killed process may have left the records of an unreplicated log unsynced. */
 	t->end = t->part->replica ? 0 : part_written(t->part);
 	return COMMIT_DONE;
 }
@@ -435,8 +434,7 @@ static enum commit_result advance(struct commit_target *t, int64_t *budget, bool
 	return result;
 }
 
-/* Serves each target once, unless the budget ends or a read has to wait. That target stays first.
- */
+/* Serves each target once. A target stays first if it uses up the budget or waits for a read. */
 static enum commit_result advance_targets(struct commit *c, int64_t *budget,
 					  struct commit_failure *ret)
 {
@@ -484,7 +482,7 @@ static enum commit_result append_slice(struct commit *c, int64_t budget, struct 
 		show(c);
 	if (result != COMMIT_DONE)
 		return result;
-	/* A committed transaction has no holes. */
+	/* A commit has no holes. */
 	LIST_FOREACH(pos, &c->targets)
 		ASSERT(is_complete(TARGET_AT(pos)));
 	ASSERT(!c->sent_len);

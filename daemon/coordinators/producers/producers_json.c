@@ -233,6 +233,7 @@ static int assign_shares(struct producer *p, const struct lines *l, struct be_wh
 {
 	int r = reset_shares(p, MIN(l->cnt, p->topic->part_cnt));
 
+	ERGO(!r && l->cnt, p->shares);
 	for (uint32_t i = 0; !r && i < l->cnt; i++) {
 		struct be_partition *part = p->topic->parts[l->parts[i]];
 

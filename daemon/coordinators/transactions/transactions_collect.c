@@ -28,7 +28,7 @@ int stage_remove_records(struct txn_stage *st, bool with_decision)
 }
 
 /* The first data offset that is still in use, or INT64_MAX. */
-static int64_t first_used(const struct txn_kafka *k)
+static int64_t first_used(const struct txn_stages *k)
 {
 	int64_t first = INT64_MAX;
 
@@ -45,26 +45,26 @@ static int64_t first_used(const struct txn_kafka *k)
 
 static void on_trimmed(struct completion *token, int err, const struct be_why *why)
 {
-	CONTAINER_OF(token, struct txn_kafka, trimmed)->is_trimming = false;
+	CONTAINER_OF(token, struct txn_stages, trimmed)->is_trimming = false;
 }
 
 /* The ends of the transactions are durable, and no other broker was the coordinator when trim_to
  * was chosen. Later uploads are therefore stored past it. */
 static void on_trim_confirmed(struct completion *token, int err, const struct be_why *unused)
 {
-	struct transactions *all = CONTAINER_OF(token, struct transactions, kafka.trimmed);
-	const struct part_trim trim = { txn_data_log(all, all->shard), all->kafka.trim_to };
+	struct transactions *all = CONTAINER_OF(token, struct transactions, stages.trimmed);
+	const struct part_trim trim = { txn_data_log(all, all->shard), all->stages.trim_to };
 	struct be_why why;
 
 	token->done = on_trimmed;
 	if (err || parts_trim(all->host->parts, &trim, 1, token, &why) != -EINPROGRESS)
-		all->kafka.is_trimming = false;
+		all->stages.is_trimming = false;
 }
 
 static void trim(struct transactions *all)
 {
 	struct be_partition *data = txn_data_log(all, all->shard), *home;
-	struct txn_kafka *k = &all->kafka;
+	struct txn_stages *k = &all->stages;
 	struct be_why why;
 	int r;
 
@@ -92,14 +92,14 @@ static void trim(struct transactions *all)
 /* An upload of a replaced coordinator can arrive after the last trim. */
 static bool has_late_upload(struct transactions *all)
 {
-	struct be_partition *data = all->kafka.has_trimmed ? txn_data_log(all, all->shard) : NULL;
+	struct be_partition *data = all->stages.has_trimmed ? txn_data_log(all, all->shard) : NULL;
 
 	return data && part_written(data) && part_recovery_start(data) < part_written(data);
 }
 
 int64_t stages_collect(struct transactions *all, int64_t mono_ms)
 {
-	struct txn_kafka *k = &all->kafka;
+	struct txn_stages *k = &all->stages;
 	uint32_t written = 0;
 
 	LIST_FOREACH_SAFE(pos, tmp, &k->discarded) {

@@ -412,7 +412,7 @@ void transactions_seal(struct txn_shards *shards)
 
 	EACH_SHARD(all, shards)
 	{
-		LIST_FOREACH_SAFE(pos, tmp, &all->kafka.commits) {
+		LIST_FOREACH_SAFE(pos, tmp, &all->stages.commits) {
 			struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 
 			while (st->session && st->commit.state == COMMIT_OPEN)

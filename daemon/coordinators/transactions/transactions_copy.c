@@ -43,7 +43,7 @@ void stage_begin_commit(struct txn_stage *st, const char *name)
 	if (st->id)
 		st->id->commit_cnt++;
 	list_remove(&st->link);
-	list_put(&st->all->kafka.commits, &st->link);
+	list_put(&st->all->stages.commits, &st->link);
 }
 
 static int put_groups(const struct txn_stage *st, struct buf *out)
@@ -104,7 +104,7 @@ int transactions_await_commit(struct transactions *all, const char *name, struct
 {
 	const struct txn_id *id = txn_find(all, name);
 
-	LIST_FOREACH(pos, &all->kafka.commits) {
+	LIST_FOREACH(pos, &all->stages.commits) {
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 
 		if (id && st->id == id)
@@ -197,7 +197,7 @@ static bool would_overtake(const struct txn_lane *l)
 
 	if (!st->is_of_session || st->commit.flags & COMMIT_ATOMIC)
 		return false;
-	for (const struct list *pos = st->link.prev; pos != &st->all->kafka.commits;
+	for (const struct list *pos = st->link.prev; pos != &st->all->stages.commits;
 	     pos = pos->prev) {
 		const struct txn_stage *before = LIST_ENTRY(pos, struct txn_stage, link);
 		const struct txn_lane *other;
@@ -461,7 +461,7 @@ static void finish(struct txn_stage *st)
 		coordinator_settle_offsets(st->all->host->groups, &st->lanes[i]->offsets);
 	stage_free_chunk(st);
 	list_remove(&st->link);
-	list_put(&st->all->kafka.copied, &st->link);
+	list_put(&st->all->stages.copied, &st->link);
 	publish(st);
 	stage_wake(st, 0);
 	retire(st);
@@ -488,7 +488,7 @@ static void answer_late(struct txn_stage *st)
 static bool is_next(const struct txn_stage *st)
 {
 	for (const struct list *pos = st->link.prev;
-	     st->is_resumed && !st->is_of_session && pos != &st->all->kafka.commits;
+	     st->is_resumed && !st->is_of_session && pos != &st->all->stages.commits;
 	     pos = pos->prev)
 		if (!strcmp(LIST_ENTRY(pos, struct txn_stage, link)->name, st->name))
 			return false;
@@ -606,14 +606,14 @@ static void resolve_doubt(struct txn_stage *st)
 		return;
 	st->is_in_doubt = false;
 	id->commit_cnt--;
-	all->kafka.doubt_cnt--;
+	all->stages.doubt_cnt--;
 	txn_wake(all);
 }
 
 void stages_copy(struct transactions *all)
 {
 	struct timers *timers = &all->host->timers;
-	struct txn_kafka *k = &all->kafka;
+	struct txn_stages *k = &all->stages;
 
 	if (k->doubt_cnt) {
 		LIST_FOREACH_SAFE(pos, tmp, &k->open)

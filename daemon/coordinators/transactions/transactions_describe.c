@@ -62,7 +62,7 @@ static const struct txn_stage *unfinished(const struct transactions *all, const 
 
 	if (found || !id->commit_cnt)
 		return found;
-	LIST_FOREACH(pos, &all->kafka.commits)
+	LIST_FOREACH(pos, &all->stages.commits)
 		if (LIST_ENTRY(pos, struct txn_stage, link)->id == id)
 			found = LIST_ENTRY(pos, struct txn_stage, link);
 	return found;

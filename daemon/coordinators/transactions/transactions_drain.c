@@ -29,7 +29,7 @@ bool transactions_are_drained(struct transactions *all, uint64_t version)
 
 	if (!all || all->is_away)
 		return false;
-	if (has_stage(&all->kafka.commits) || has_stage(&all->kafka.copied)) {
+	if (has_stage(&all->stages.commits) || has_stage(&all->stages.copied)) {
 		all->drain.version = 0;
 		return false;
 	}
@@ -52,7 +52,7 @@ bool transactions_progress(struct transactions *all, int64_t *ret_end, int64_t *
 	*ret_end = part_written(home);
 	*ret_epoch = part_epoch(home);
 	*ret_oldest = INT64_MAX;
-	LIST_FOREACH(pos, &all->kafka.commits) {
+	LIST_FOREACH(pos, &all->stages.commits) {
 		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 
 		if (st->is_of_session && st->commit.state >= COMMIT_APPENDING)

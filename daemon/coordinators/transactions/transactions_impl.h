@@ -156,7 +156,7 @@ struct txn_corruption {
 };
 
 /* The staged transactions (transactions_stage.h). */
-struct txn_kafka {
+struct txn_stages {
 	/* struct txn_stage, in the order of its life. */
 	struct list open, commits, copied, discarded;
 	struct list uploads;
@@ -225,7 +225,7 @@ struct transactions {
 	int64_t expiry_ms;  /* monotonic; the next expiry scan; 0: none has run yet */
 	struct buf waiting; /* tokens (u64) of requests that wait for a commit */
 	struct buf scratch;
-	struct txn_kafka kafka;
+	struct txn_stages stages;
 	struct txn_drain drain;
 	/* In a cluster: */
 	bool is_away;	 /* this broker is not the coordinator */
@@ -422,22 +422,22 @@ bool txn_producer_is_open(const struct txn_id *id);
 MUST_CHECK int txn_producer_fail(struct transactions *all, struct txn_id *id, const char *why);
 void txn_producer_text(const struct txn_id *id, struct buf *out);
 /* Does the work that is due. */
-void txn_kafka_step(struct transactions *all, int64_t mono_ms);
+void txn_stages_step(struct transactions *all, int64_t mono_ms);
 
 /* transactions_stage.c */
 /* Writes a record without meaning. Its replication proves that this broker is the coordinator. */
 MUST_CHECK int txn_write_marker(struct transactions *all);
 
 /* transactions_recover.c */
-void txn_kafka_init(struct txn_kafka *k);
+void txn_stages_init(struct txn_stages *k);
 /* Loads the rest of an ID record that ends at offset `end`. */
 MUST_CHECK int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end);
 MUST_CHECK int txn_load_stage(struct transactions *all, const struct txn_key *k,
 			      const struct record *rec);
 /* Call after txn_read(). */
-MUST_CHECK int txn_kafka_recover(struct transactions *all);
+MUST_CHECK int txn_stages_recover(struct transactions *all);
 /* Removes all transactions from memory. */
-void txn_kafka_clear(struct transactions *all, bool is_shutdown);
+void txn_stages_clear(struct transactions *all, bool is_shutdown);
 
 /* transactions_lookup.c: whether the user's quota allows more uncommitted bytes. Sets why if not.
  */

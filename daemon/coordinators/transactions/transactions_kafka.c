@@ -480,7 +480,7 @@ int transactions_begin(struct transactions *all, const struct txn_client *c)
 	}
 	stage_set_id(st, id);
 	st->due_ms = all->host->mono_us / 1000 + s.timeout_ms;
-	all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, st->due_ms);
+	all->stages.timeout_ms = MIN(all->stages.timeout_ms, st->due_ms);
 	id->producer->stage = st;
 	/* The epoch already fences the requests of the transactions before its first one. */
 	id->producer->begun_end = is_first ? 0 : id->producer->changed_end;
@@ -630,8 +630,8 @@ static int expire(struct txn_stage *st)
 
 static void time_out(struct transactions *all, int64_t mono_ms)
 {
-	all->kafka.timeout_ms = INT64_MAX;
-	LIST_FOREACH_SAFE(pos, tmp, &all->kafka.open) {
+	all->stages.timeout_ms = INT64_MAX;
+	LIST_FOREACH_SAFE(pos, tmp, &all->stages.open) {
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 		WORK_ON(OF_TRANSACTIONS, st->id ? st->id->be.name : NULL);
 		int64_t due_ms =
@@ -639,17 +639,17 @@ static void time_out(struct transactions *all, int64_t mono_ms)
 
 		if (mono_ms >= due_ms)
 			due_ms = expire(st) ? mono_ms + BACKOFF_LONG_MS : INT64_MAX;
-		all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, due_ms);
+		all->stages.timeout_ms = MIN(all->stages.timeout_ms, due_ms);
 	}
 }
 
-void txn_kafka_step(struct transactions *all, int64_t mono_ms)
+void txn_stages_step(struct transactions *all, int64_t mono_ms)
 {
 	struct timers *timers = &all->host->timers;
 
 	if (all->is_away)
 		return;
-	if (timers_is_due(timers, all->kafka.timeout_ms))
+	if (timers_is_due(timers, all->stages.timeout_ms))
 		time_out(all, mono_ms);
 	stages_copy(all);
 	timers_wake_at(timers, stages_collect(all, mono_ms));

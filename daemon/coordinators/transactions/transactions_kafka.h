@@ -149,7 +149,7 @@ struct txn_upload {
 
 	/* Private. */
 	struct transactions *all;
-	struct list link; /* in all->kafka.uploads while `all` is set */
+	struct list link; /* in all->stages.uploads while `all` is set */
 	struct completion stored, *token;
 	struct txn_moment began;
 	int64_t floor; /* the batch is stored at or after this data offset */

@@ -236,20 +236,21 @@ int txn_scan(const struct transactions *all, struct be_partition *home, txn_visi
 
 int txn_read(struct transactions *all, struct be_partition *home)
 {
-	int r = txn_scan(all, home, load_record, all, &all->kafka.corrupt);
+	int r = txn_scan(all, home, load_record, all, &all->stages.corrupt);
 
-	LIST_FOREACH(pos, &all->kafka.open) {
+	LIST_FOREACH(pos, &all->stages.open) {
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 
 		if (!r && st->is_intent)
 			r = intent_decide(st);
 	}
-	if (!r && all->kafka.corrupt.keyless_end)
+	if (!r && all->stages.corrupt.keyless_end)
 		host_tell(
 			all->host, -EIO, 0, "transactions",
 			"%s-%u has lost records before offset %lld: if the broker stopped during a "
 			"commit that was recorded there, that transaction may be incomplete",
-			home->topic->name, home->number, (long long)all->kafka.corrupt.keyless_end);
+			home->topic->name, home->number,
+			(long long)all->stages.corrupt.keyless_end);
 	if (!r)
 		r = number_ids(all);
 	for (uint32_t i = 0; !r && i < all->id_cnt; i++) {
@@ -263,7 +264,7 @@ int txn_read(struct transactions *all, struct be_partition *home)
 
 static bool has_decisions(const struct transactions *all)
 {
-	LIST_FOREACH(pos, &all->kafka.open)
+	LIST_FOREACH(pos, &all->stages.open)
 		if (LIST_ENTRY(pos, struct txn_stage, link)->head.len)
 			return true;
 	return false;
@@ -283,7 +284,7 @@ int txn_load(struct transactions *all, char *sentence)
 	if (!r && has_decisions(all))
 		r = part_sync_now(home);
 	if (!r)
-		r = txn_kafka_recover(all);
+		r = txn_stages_recover(all);
 	for (unsigned i = 0; !r && i < STARTUP_SLICES; i++)
 		stages_copy(all);
 	part_may_block(all->host->parts, was);

@@ -100,7 +100,7 @@ int txn_await_records(const struct transactions *all, struct txn_session *s, int
 /* A broker may coordinate many shards, and checks each one in every round. */
 static bool is_idle(const struct transactions *all)
 {
-	const struct txn_kafka *k = &all->kafka;
+	const struct txn_stages *k = &all->stages;
 
 	return !all->waiting.len && list_is_empty(&all->holds) && list_is_empty(&all->aborts) &&
 	       list_is_empty(&k->commits) && list_is_empty(&k->copied) &&
@@ -115,7 +115,7 @@ void txn_look(struct transactions *all)
 	if (all->is_away || is_idle(all) || txn_home(all, &home))
 		return;
 	mono_ms = all->host->mono_us / 1000;
-	txn_kafka_step(all, mono_ms);
+	txn_stages_step(all, mono_ms);
 	txn_poll_waiting(all, mono_ms);
 	txn_holds_step(all, home);
 }
@@ -138,7 +138,7 @@ void txn_give_up(struct transactions *all)
 		return;
 	all->is_away = true;
 	txn_holds_clear(all, false);
-	txn_kafka_clear(all, false);
+	txn_stages_clear(all, false);
 	txn_clear(all);
 	txn_wake(all);
 }
@@ -157,7 +157,7 @@ int txn_take_over(struct transactions *all)
 	if (!r)
 		r = txn_drop_moved(all);
 	if (!r)
-		r = txn_kafka_recover(all);
+		r = txn_stages_recover(all);
 	part_may_block(all->host->parts, was);
 	all->serials.last += MAX(SERIALS_MARGIN, SERIALS_MARGIN_PER_SHARD * all->shards->cnt);
 	if (r)

@@ -44,7 +44,7 @@ int txn_load_producer(struct txn_id *id, struct cursor *c, int64_t end)
 
 struct txn_stage *txn_loading_stage(const struct transactions *all, const struct txn_key *k)
 {
-	const struct buf *slots = &all->kafka.loading[k->type == TXN_KEY_PART];
+	const struct buf *slots = &all->stages.loading[k->type == TXN_KEY_PART];
 
 	if (k->slot >= slots->len / sizeof(struct txn_stage *))
 		return NULL;
@@ -53,7 +53,7 @@ struct txn_stage *txn_loading_stage(const struct transactions *all, const struct
 
 static int get_stage(struct transactions *all, const struct txn_key *k, struct txn_stage **ret)
 {
-	struct buf *slots = &all->kafka.loading[k->type == TXN_KEY_PART];
+	struct buf *slots = &all->stages.loading[k->type == TXN_KEY_PART];
 	size_t len = ((size_t)k->slot + 1) * sizeof(struct txn_stage *);
 
 	*ret = txn_loading_stage(all, k);
@@ -135,12 +135,12 @@ int txn_load_stage(struct transactions *all, const struct txn_key *k, const stru
 	*st->name = '\0';
 	st->head_at = rec->offset;
 	st->has_corrupt_head = txn_is_corrupt(rec);
-	st->corrupt_before = all->kafka.corrupt.end;
+	st->corrupt_before = all->stages.corrupt.end;
 	if (rec->value_len == RECORD_NULL || st->has_corrupt_head)
 		return 0;
 	/* Keep the list in the order of the decisions. */
 	list_remove(&st->link);
-	list_put(&all->kafka.open, &st->link);
+	list_put(&all->stages.open, &st->link);
 	if (st->is_intent)
 		return intent_load_head(st, rec);
 	buf_put(&st->head, rec->value, rec->value_len);
@@ -267,7 +267,7 @@ static int restore_decision(struct txn_stage *st)
 /* Corruption may have hidden the decision, so the partitions must show whether there was one. */
 static int restore_in_doubt(struct txn_stage *st)
 {
-	const struct txn_corruption *corrupt = &st->all->kafka.corrupt;
+	const struct txn_corruption *corrupt = &st->all->stages.corrupt;
 	struct txn_producer *p = st->id->producer;
 	int r;
 
@@ -279,7 +279,7 @@ static int restore_in_doubt(struct txn_stage *st)
 	st->sender = p->s.sender;
 	st->due_ms = INT64_MAX;
 	st->id->commit_cnt++;
-	st->all->kafka.doubt_cnt++;
+	st->all->stages.doubt_cnt++;
 	inherit(st);
 	return 0;
 }
@@ -298,7 +298,7 @@ static int restore_open(struct txn_stage *st)
 	/* The timeout starts again, so that neither an outage nor another broker's clock can abort
 	 * a transaction whose producer is waiting to commit. */
 	st->due_ms = host->mono_us / 1000 + s.timeout_ms;
-	all->kafka.timeout_ms = MIN(all->kafka.timeout_ms, st->due_ms);
+	all->stages.timeout_ms = MIN(all->stages.timeout_ms, st->due_ms);
 	if (st->missing_cnt)
 		return txn_producer_fail(all, st->id, "the coordinator's log is corrupt");
 	if (all->shards->mode->has_successors || store_has_cache_of(host->store, s.boot_id))
@@ -322,7 +322,7 @@ static int attach_ids(struct transactions *all)
 			continue;
 		id->committed =
 			txn_newest_phase(&p->s) == PHASE_COMMITTED ? (uint64_t)p->s.producer : 0;
-		p->may_hide_begin = all->kafka.corrupt.end > p->status_end;
+		p->may_hide_begin = all->stages.corrupt.end > p->status_end;
 		/* The log does not say whether this is the first transaction of its epoch. */
 		if (p->s.phase == PHASE_OPEN || p->s.phase == PHASE_FAILED)
 			p->begun_end = p->status_end;
@@ -334,9 +334,9 @@ static int attach_ids(struct transactions *all)
 			return r;
 		/* Corruption may hide the transaction's last batches, or its end. */
 		st->is_in_doubt |= !st->id && !st->head.len && !st->has_corrupt_head &&
-				   all->kafka.corrupt.keyless_end > p->changed_end;
+				   all->stages.corrupt.keyless_end > p->changed_end;
 		if (st->id || st->head.len ||
-		    (all->kafka.corrupt.end > p->changed_end && !st->has_corrupt_head &&
+		    (all->stages.corrupt.end > p->changed_end && !st->has_corrupt_head &&
 		     !st->is_in_doubt)) {
 			LOG_AT(LOG_WARN, id->be.name, 0,
 			       "transaction aborted: the coordinator's log is corrupt");
@@ -377,9 +377,9 @@ static int restore(struct txn_stage *st)
 	return r;
 }
 
-int txn_kafka_recover(struct transactions *all)
+int txn_stages_recover(struct transactions *all)
 {
-	struct txn_kafka *k = &all->kafka;
+	struct txn_stages *k = &all->stages;
 	int r = attach_ids(all);
 
 	buf_fini(&k->loading[0]);
@@ -392,7 +392,7 @@ int txn_kafka_recover(struct transactions *all)
 
 /* ---- Startup and shutdown ---- */
 
-void txn_kafka_init(struct txn_kafka *k)
+void txn_stages_init(struct txn_stages *k)
 {
 	list_init(&k->open);
 	list_init(&k->commits);
@@ -420,9 +420,9 @@ static void abandon(struct list *stages, bool is_shutdown)
 	}
 }
 
-void txn_kafka_clear(struct transactions *all, bool is_shutdown)
+void txn_stages_clear(struct transactions *all, bool is_shutdown)
 {
-	struct txn_kafka *k = &all->kafka;
+	struct txn_stages *k = &all->stages;
 
 	abandon(&k->open, is_shutdown);
 	abandon(&k->commits, is_shutdown);

@@ -45,7 +45,7 @@ static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 	list_init(&all->open);
 	list_init(&all->holds);
 	list_init(&all->aborts);
-	txn_kafka_init(&all->kafka);
+	txn_stages_init(&all->stages);
 	buf_init(&all->waiting);
 	buf_init(&all->scratch);
 	all->is_away = true;
@@ -55,7 +55,7 @@ static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 static void txn_free(struct transactions *all)
 {
 	txn_holds_clear(all, true);
-	txn_kafka_clear(all, true);
+	txn_stages_clear(all, true);
 	txn_clear(all);
 	serials_fini(&all->serials);
 	buf_fini(&all->waiting);
@@ -200,7 +200,7 @@ static void txn_tick(struct transactions *all, int64_t now_ms, int64_t mono_ms)
 {
 	if (all->is_away)
 		return;
-	txn_kafka_step(all, mono_ms);
+	txn_stages_step(all, mono_ms);
 	if (all->id_cnt && timers_is_due(&all->host->timers, all->expiry_ms))
 		expire(all, now_ms, mono_ms);
 	txn_poll_waiting(all, mono_ms);
@@ -231,7 +231,7 @@ void transactions_health(const struct txn_shards *shards, struct health *h)
 
 	EACH_SHARD(all, shards)
 	{
-		LIST_FOREACH(pos, &all->kafka.commits)
+		LIST_FOREACH(pos, &all->stages.commits)
 			if (LIST_ENTRY(pos, struct txn_stage, link)->is_stopped)
 				report_stopped(LIST_ENTRY(pos, struct txn_stage, link), h);
 	}
@@ -247,9 +247,9 @@ void transactions_metrics(const struct txn_shards *shards, struct buf *out)
 		id_cnt += all->id_cnt;
 		LIST_FOREACH(pos, &all->open)
 			open++;
-		LIST_FOREACH(pos, &all->kafka.open)
+		LIST_FOREACH(pos, &all->stages.open)
 			open++;
-		LIST_FOREACH(pos, &all->kafka.commits)
+		LIST_FOREACH(pos, &all->stages.commits)
 			stopped += LIST_ENTRY(pos, struct txn_stage, link)->is_stopped;
 	}
 	if (!id_cnt)

@@ -122,7 +122,7 @@ struct txn_stage *stage_new(struct transactions *all, uint32_t slot, bool is_int
 	st->data_from = INT64_MAX;
 	part_cursor_init(&st->cursor, CURSOR_TO_COMMITTED, on_stage_due);
 	commit_init(&st->commit, &all->shards->engine, &stage_commit_ops, 0, PART_COMMITTED);
-	list_put(&all->kafka.open, &st->link);
+	list_put(&all->stages.open, &st->link);
 	return st;
 }
 
@@ -182,13 +182,13 @@ static void free_lanes(struct txn_stage *st)
 
 void txn_request_trim(struct transactions *all)
 {
-	all->kafka.may_trim = true;
-	all->kafka.trim_since = parts_since(all->host->parts);
+	all->stages.may_trim = true;
+	all->stages.trim_since = parts_since(all->host->parts);
 }
 
 void stage_discard(struct txn_stage *st)
 {
-	struct txn_kafka *k = &st->all->kafka;
+	struct txn_stages *k = &st->all->stages;
 
 	stage_wake(st, 0);
 	free_lanes(st);
@@ -672,7 +672,7 @@ static int upload(struct transactions *all, struct be_partition *data, struct tx
 	u->floor = data_base(data->number) + part_view(data)->end;
 	u->ticket = done.ticket;
 	u->stored.done = on_uploaded;
-	list_put(&all->kafka.uploads, &u->link);
+	list_put(&all->stages.uploads, &u->link);
 	r = part_wait_internal(data, PART_STABLE, &u->stored);
 	if (r == -EINPROGRESS)
 		return r;

@@ -187,7 +187,7 @@ struct txn_lane {
 
 /* One transaction, from its begin until its records are removed. */
 struct txn_stage {
-	struct list link; /* in one of the lists of struct txn_kafka */
+	struct list link; /* in one of the lists of struct txn_stages */
 	struct transactions *all;
 	struct txn_id *id; /* NULL once the producer no longer waits for it */
 	uint32_t slot;
@@ -306,7 +306,7 @@ static inline void stage_orphan(struct txn_stage *st)
 	if (!st->id || !st->id->producer || st->id->producer->stage != st || st->is_in_doubt)
 		return;
 	st->is_orphaned = true;
-	st->due_ms = st->all->kafka.timeout_ms = 0;
+	st->due_ms = st->all->stages.timeout_ms = 0;
 	host_wake(st->all->host);
 }
 

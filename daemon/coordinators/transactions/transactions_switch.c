@@ -135,7 +135,7 @@ static int collect_copy(void *ctx, const struct txn_key *k, const struct record 
 /* Gives a name to exactly those stages that are open or decided. */
 static int name_stages(struct transactions *all)
 {
-	LIST_FOREACH(pos, &all->kafka.open)
+	LIST_FOREACH(pos, &all->stages.open)
 		if (!txn_name_decision(LIST_ENTRY(pos, struct txn_stage, link)))
 			*LIST_ENTRY(pos, struct txn_stage, link)->name = '\0';
 	for (uint32_t i = 0; i < all->id_cnt; i++) {
@@ -145,7 +145,7 @@ static int name_stages(struct transactions *all)
 		if (!p || p->s.phase != PHASE_OPEN)
 			continue;
 		/* The copy would hide the corruption. The next load aborts this transaction. */
-		if (all->kafka.corrupt.end > p->changed_end)
+		if (all->stages.corrupt.end > p->changed_end)
 			return -EIO;
 		st = txn_loading_stage(
 			all, &(struct txn_key){ .type = TXN_KEY_STAGE, .slot = p->s.slot });
@@ -219,7 +219,7 @@ int txn_drop_moved(struct transactions *all)
 		if (has_moved(all, all->ids[i]->be.name))
 			r = txn_remove_id(all, all->ids[i]);
 	/* Without its id and its decision, a stage is discarded like an aborted one. */
-	LIST_FOREACH(pos, &all->kafka.open) {
+	LIST_FOREACH(pos, &all->stages.open) {
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 		uint8_t key[TXN_KEY_MAX];
 		struct record rec;
@@ -257,9 +257,9 @@ static bool is_drained(const struct transactions *all)
 	LIST_FOREACH(pos, &all->open)
 		if (LIST_ENTRY(pos, struct txn_session, link)->delays_switch)
 			return false;
-	return can_move_stages(all, &all->kafka.open) &&
-	       can_move_stages(all, &all->kafka.commits) &&
-	       can_move_stages(all, &all->kafka.copied);
+	return can_move_stages(all, &all->stages.open) &&
+	       can_move_stages(all, &all->stages.commits) &&
+	       can_move_stages(all, &all->stages.copied);
 }
 
 /* ---- The steps ---- */

@@ -253,7 +253,7 @@ int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid,
 			 name);
 		return -ENOENT;
 	}
-	LIST_FOREACH(pos, &all->kafka.commits) {
+	LIST_FOREACH(pos, &all->stages.commits) {
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 		int r;
 

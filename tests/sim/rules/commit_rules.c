@@ -29,9 +29,9 @@ static int64_t end_of(const char *topic)
 static bool is_in(enum commit_state state)
 {
 	const struct transactions *all = transactions_for(coordinator->m.fs->be.ctx, "x");
-	const struct txn_stage *st = LIST_ENTRY(all->kafka.commits.next, struct txn_stage, link);
+	const struct txn_stage *st = LIST_ENTRY(all->stages.commits.next, struct txn_stage, link);
 
-	return !list_is_empty(&all->kafka.commits) && st->commit.state == state &&
+	return !list_is_empty(&all->stages.commits) && st->commit.state == state &&
 	       (state == COMMIT_OPEN ? st->cnt > 0 : all->shards->engine.hiding == &st->commit);
 }
 
@@ -422,7 +422,7 @@ static void a_stored_intent_is_completed(struct program *p)
 	load_twice(p);
 	MUST(p, size_of(p, "first") == 4 && size_of(p, "last") == 8);
 	shard = transactions_for(coordinator_host(), "x");
-	MUST(p, list_is_empty(&shard->kafka.commits) && list_is_empty(&shard->kafka.copied));
+	MUST(p, list_is_empty(&shard->stages.commits) && list_is_empty(&shard->stages.copied));
 	MUST(p, txn_find(shard, "x")->done_session == 7 && txn_find(shard, "x")->done_turn == 3);
 }
 
