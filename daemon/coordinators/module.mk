@@ -21,11 +21,11 @@ daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator
 daemon/coordinators/groups_USES := daemon/coordinators/commit lib/record daemon/coordinators/core \
 	raft/metadata replication/part.h replication/part_cursor.h replication/part_import.h \
 	daemon/core lib/protocol
-daemon/coordinators/groups_CHECKS := sweep_groups damage_groups resumed_members group_users \
-	kafka_commit_order members acl_copies cluster group_access group_grown group_join \
-	group_letters group_letters_refused group_reset group_seek_many group_streams group_unseen \
-	kafka_offsets_topic kafka_rolling known mirror_offsets queue_dlq_tiered queue_workers \
-	round_budget rude steps transaction_shards group_rules
+daemon/coordinators/groups_CHECKS := commit_rules sweep_groups damage_groups resumed_members \
+	group_users kafka_commit_order members acl_copies cluster group_access group_grown \
+	group_join group_letters group_letters_refused group_reset group_seek_many group_streams \
+	group_unseen kafka_offsets_topic kafka_rolling known mirror_offsets queue_dlq_tiered \
+	queue_workers round_budget rude steps transaction_shards group_rules
 
 # Work queues: leases, acknowledgments and their stored state.
 FOLDERS += daemon/coordinators/queues

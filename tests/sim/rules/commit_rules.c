@@ -1,4 +1,4 @@
-/* Scripts that act between the slices of a large commit through the mount. */
+/* Scripts that act between the steps of a commit through the mount, or of a dead letter. */
 #include "tests/sim/rules/simrules.h"
 
 #include "daemon/coordinators/transactions/transactions_stage.h"
@@ -433,6 +433,86 @@ static void an_incomplete_intent_is_discarded(struct program *p)
 	MUST(p, !size_of(p, "first") && !size_of(p, "last"));
 }
 
+/* ---- Dead letters ---- */
+
+static void reject_first(struct program *p)
+{
+	MUST(p, !program_open_at(p, mount, NODE_GROUPS, "g/reject", O_WRONLY));
+	outcome = say(p, "first 0 0 bad\n");
+}
+
+/* The group sends the record of "first" to "last". Neither topic syncs by itself. */
+static void prepare_letter(struct program *p)
+{
+	MUST(p, !program_config(p, mount, "first", "sync=false\n"));
+	MUST(p, !program_config(p, mount, "last", "sync=false\n"));
+	MUST(p, !program_make(p, mount, NODE_GROUPS, "g"));
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "dlq=last\n"));
+	script_put(p, "other/0", "one\n");
+	/* The group's log has been synced before. */
+	MUST(p, !program_open_at(p, mount, NODE_GROUPS, "g/commit", O_WRONLY));
+	MUST(p, !say(p, "other 0 1\n") && !program_fsync(p) && !program_close(p));
+	program_sleep(p, SETTLE_US);
+	script_put(p, "first/0", "one\n");
+}
+
+static void hold_intent(struct program *p)
+{
+	prepare_letter(p);
+	simdisk_hold_syncs(mount->sim, 1);
+	simcluster_program(p->c, reject_first, 0);
+	program_sleep(p, SETTLE_US);
+	MUST(p, outcome == PENDING && !size_of(p, "last"));
+}
+
+static void a_dead_letter_waits_for_each_sync(struct program *p)
+{
+	hold_intent(p);
+	simdisk_let_go(mount->sim);
+	simdisk_hold_syncs_in(mount->sim, "last-0");
+	program_sleep(p, SETTLE_US);
+	MUST(p, outcome == PENDING && part_written(part_of("last")) == 1);
+	simdisk_let_go(mount->sim);
+	UNTIL(p, outcome != PENDING);
+	MUST(p, !outcome);
+}
+
+/* Release 0.4.0 has appended it, without a sender. */
+static void a_dead_letter_is_found_by_its_headers(struct program *p)
+{
+	struct record letter = one;
+	struct part_appended done;
+	struct buf headers = { 0 };
+
+	hold_intent(p);
+	record_header_put(&headers, "dlq.topic", 9, "first", 5);
+	record_header_put(&headers, "dlq.partition", 13, "0", 1);
+	record_header_put(&headers, "dlq.offset", 10, "0", 1);
+	letter.headers = headers.data;
+	letter.headers_len = (uint32_t)headers.len;
+	MUST(p, !part_append_own(part_of("last"), &letter, 1, &done));
+	buf_fini(&headers);
+	simdisk_let_go(mount->sim);
+	rules_restart(p, 0, false);
+	program_sleep(p, SETTLE_US);
+	MUST(p, size_of(p, "last") == 4);
+}
+
+/* The power loss keeps the intent and the dead letter. It takes the record and the offset. */
+static void no_offset_passes_a_lost_record(struct program *p)
+{
+	char text[8] = "";
+
+	hold_intent(p);
+	simdisk_let_go(mount->sim);
+	UNTIL(p, part_written(part_of("last")) && part_is_durable(part_of("last"), PART_STABLE, 1));
+	rules_restart(p, 0, true);
+	program_sleep(p, SETTLE_US);
+	MUST(p, !size_of(p, "first") && size_of(p, "last") == 4);
+	(void)!program_look(p, NODE_GROUPS, "g/offsets/first/0", 0, text, sizeof(text));
+	MUST(p, *text != '1');
+}
+
 static const struct script all[] = {
 	RULE(all_partitions_show_it_at_once, 1),
 	RULE(only_appends_to_its_partitions_wait, 1),
@@ -455,6 +535,9 @@ static const struct script all[] = {
 	RULE(a_stored_intent_is_completed, 3),
 	RULE(an_incomplete_intent_is_discarded, 1),
 	RULE(an_incomplete_intent_is_discarded, 3),
+	RULE(a_dead_letter_waits_for_each_sync, 1),
+	RULE(a_dead_letter_is_found_by_its_headers, 1),
+	RULE(no_offset_passes_a_lost_record, 1),
 };
 
 int main(int argc, char **argv)
