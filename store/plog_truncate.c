@@ -196,7 +196,7 @@ static int truncate_last(struct plog *p, const struct plog_point *at, bool syncs
 static void forget_batches(struct plog *p, const struct segment *seg)
 {
 	if (p->cache)
-		read_cache_forget(&p->cache->batches, seg->seed);
+		read_cache_forget(&p->cache->batches, segment_key(seg));
 	if (p->cache && p->cache->last.seed == seg->seed)
 		p->cache->last.seed = 0;
 }

@@ -54,7 +54,7 @@ static int open_packed(struct walk *w)
 
 static int read_data(struct walk *w, void *buf, size_t len, uint64_t pos)
 {
-	struct pack_file f = { .disk = w->disk, .fd = w->data_fd, .id = 1, .pack = w->pack };
+	struct pack_file f = { .disk = w->disk, .fd = w->data_fd, .pack = w->pack };
 	ssize_t n;
 
 	if (!w->is_packed)

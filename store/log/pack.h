@@ -44,7 +44,7 @@ uint64_t pack_frame_end(const struct pack *pk, uint64_t pos);
 struct pack_file {
 	struct disk *disk;
 	int fd;
-	uint64_t id; /* identifies the file in the cache */
+	struct cache_key id;
 	const struct pack *pack;
 };
 

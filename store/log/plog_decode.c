@@ -18,10 +18,11 @@ static struct cached_batch *batch_of(struct cache_entry *e)
 	return CONTAINER_OF(e, struct cached_batch, entry);
 }
 
-static struct cached_batch *cache_get(struct batch_cache *c, uint64_t seed,
+static struct cached_batch *cache_get(struct batch_cache *c, const struct segment *seg,
 				      const struct batch_head *h)
 {
-	for (struct cache_entry *e = NULL; (e = read_cache_next(&c->batches, seed, e));) {
+	for (struct cache_entry *e = NULL;
+	     (e = read_cache_next(&c->batches, segment_key(seg), e));) {
 		const struct batch_head *cached = &batch_of(e)->batch.head;
 
 		if (e->pos == h->meta_pos && cached->base_offset == h->base_offset &&
@@ -181,7 +182,7 @@ static int fill_plain(struct cached_batch *b, const struct meta_scan *s, const s
 static struct cached_batch *new_slot(const struct segment *seg, const struct batch_head *h)
 {
 	struct batch_cache *c = seg->plog->cache;
-	struct cache_entry *e = read_cache_take(&c->batches, seg->seed, h->meta_pos);
+	struct cache_entry *e = read_cache_take(&c->batches, segment_key(seg), h->meta_pos);
 	struct cached_batch *b = e ? batch_of(e) : NULL;
 	int r = b ? cached_reserve(b, h) : -ENOMEM;
 
@@ -196,7 +197,7 @@ static struct cached_batch *new_slot(const struct segment *seg, const struct bat
 int segment_decode(const struct meta_scan *s, const struct batch_head *h, const struct batch **ret)
 {
 	struct batch_cache *c = s->seg->plog->cache;
-	struct cached_batch *b = cache_get(c, s->seg->seed, h);
+	struct cached_batch *b = cache_get(c, s->seg, h);
 	int r;
 
 	if (b) {
@@ -249,7 +250,8 @@ static const struct batch *find_cached(const struct segment *seg, bool is_pos, u
 
 	if (!c || !seg->loaded || seg->bad_head)
 		return NULL;
-	for (struct cache_entry *e = NULL; (e = read_cache_next(&c->batches, seg->seed, e));) {
+	for (struct cache_entry *e = NULL;
+	     (e = read_cache_next(&c->batches, segment_key(seg), e));) {
 		const struct batch_head *h = &batch_of(e)->batch.head;
 
 		if (is_pos ? h->attr & BATCH_COMPRESSED && at - h->plain_pos < h->plain_len

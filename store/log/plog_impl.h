@@ -57,6 +57,12 @@ struct batch_cache {
 	struct read_cache frames; /* of packed values */
 };
 
+static inline struct cache_key segment_key(const struct segment *seg)
+{
+	return (struct cache_key){ le64_load(seg->plog->topic_id) + seg->plog->partition, seg->seed,
+				   seg->base_offset };
+}
+
 /* The plog's cache; made where it has none. NULL: no memory. */
 struct batch_cache *plog_cache(struct plog *p);
 /* Frees the decoded batches and frames that have not been used for a while. */

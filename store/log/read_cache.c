@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-/* The most spent entries, and the most entries of one segment, which bounds a lookup. */
+/* The most spent entries, and the most entries of one log, which bounds a lookup. */
 #define FEW_CNT 32U
 /* Up to FEW_CNT entries of at most this size stay even if they are idle. */
 #define SMALL_BYTES ((size_t)128 * 1024)
@@ -27,6 +27,7 @@ void read_cache_init(struct read_cache *c, size_t entry_size, void (*fini)(struc
 static void move(struct read_cache *c, struct cache_entry *e, bool is_spent, struct list *place)
 {
 	c->spent_cnt += (unsigned)is_spent - (unsigned)e->is_spent;
+	c->spent_bytes += (is_spent ? e->bytes : 0) - (e->is_spent ? e->bytes : 0);
 	e->is_spent = is_spent;
 	if (place == &e->link)
 		return;
@@ -55,7 +56,7 @@ void read_cache_release(struct read_cache *c, struct cache_entry *e)
 static void invalidate(struct read_cache *c, struct cache_entry *e)
 {
 	if (e->is_valid)
-		hash_table_remove(&c->by_segment, &e->by_segment);
+		hash_table_remove(&c->by_log, &e->by_log);
 	e->is_valid = false;
 	read_cache_release(c, e);
 }
@@ -65,6 +66,7 @@ static void entry_free(struct read_cache *c, struct cache_entry *e)
 	invalidate(c, e);
 	list_remove(&e->link);
 	c->spent_cnt--;
+	c->spent_bytes -= e->bytes;
 	c->cnt--;
 	c->bytes -= e->bytes;
 	c->fini(e);
@@ -82,37 +84,49 @@ void read_cache_clear(struct read_cache *c)
 {
 	while (c->cnt)
 		free_oldest(c);
-	POST(!c->bytes && !c->spent_cnt);
-	hash_table_fini(&c->by_segment);
+	POST(!c->bytes && !c->spent_bytes && !c->spent_cnt);
+	hash_table_fini(&c->by_log);
 }
 
-struct cache_entry *read_cache_next(const struct read_cache *c, uint64_t segment,
-				    const struct cache_entry *e)
+static struct cache_entry *next_of_log(const struct read_cache *c, uint64_t log,
+				       const struct cache_entry *e)
 {
-	const struct hash_table *t = &c->by_segment;
-	struct table_link *pos = e	      ? e->by_segment.next
-				 : t->buckets ? t->buckets[(uint32_t)segment & t->mask]
+	const struct hash_table *t = &c->by_log;
+	struct table_link *pos = e	      ? e->by_log.next
+				 : t->buckets ? t->buckets[(uint32_t)log & t->mask]
 					      : t->only;
 
-	while (pos && CONTAINER_OF(pos, struct cache_entry, by_segment)->segment != segment)
+	while (pos && CONTAINER_OF(pos, struct cache_entry, by_log)->key.log != log)
 		pos = pos->next;
-	return pos ? CONTAINER_OF(pos, struct cache_entry, by_segment) : NULL;
+	return pos ? CONTAINER_OF(pos, struct cache_entry, by_log) : NULL;
 }
 
-void read_cache_forget(struct read_cache *c, uint64_t segment)
+struct cache_entry *read_cache_next(const struct read_cache *c, struct cache_key key,
+				    const struct cache_entry *e)
 {
-	for (struct cache_entry *e; (e = read_cache_next(c, segment, NULL));)
+	struct cache_entry *next = next_of_log(c, key.log, e);
+
+	while (next && next->key.segment != key.segment)
+		next = next_of_log(c, key.log, next);
+	return next;
+}
+
+void read_cache_forget(struct read_cache *c, struct cache_key key)
+{
+	for (struct cache_entry *e; (e = read_cache_next(c, key, NULL));)
 		invalidate(c, e);
 }
 
-/* Marks the piece before pos as spent, and returns the entry that the new piece should replace. */
-static struct cache_entry *choose_victim(struct read_cache *c, uint64_t segment, uint64_t pos)
+/* Marks the pieces before pos as spent, and returns the entry that the new piece should replace. */
+static struct cache_entry *choose_victim(struct read_cache *c, struct cache_key key, uint64_t pos)
 {
 	struct cache_entry *oldest = NULL;
 	unsigned cnt = 0;
 
-	for (struct cache_entry *e = NULL; (e = read_cache_next(c, segment, e)); cnt++) {
-		if (e->end == pos && !e->is_spent)
+	for (struct cache_entry *e = NULL; (e = next_of_log(c, key.log, e)); cnt++) {
+		bool is_earlier = e->key.base == key.base ? e->end <= pos : e->key.base < key.base;
+
+		if (is_earlier && !e->is_spent)
 			move(c, e, true, &c->spent);
 		if (!oldest || e->tick < oldest->tick)
 			oldest = e;
@@ -124,13 +138,14 @@ static struct cache_entry *choose_victim(struct read_cache *c, uint64_t segment,
 	return NULL;
 }
 
-struct cache_entry *read_cache_take(struct read_cache *c, uint64_t segment, uint64_t pos)
+struct cache_entry *read_cache_take(struct read_cache *c, struct cache_key key, uint64_t pos)
 {
 	struct cache_entry *e;
 
-	while (c->bytes > c->max_bytes)
+	while (c->bytes > c->max_bytes || c->spent_bytes > READ_CACHE_BYTES_MIN ||
+	       c->spent_cnt > FEW_CNT)
 		free_oldest(c);
-	e = choose_victim(c, segment, pos);
+	e = choose_victim(c, key, pos);
 	if (!e) {
 		e = calloc(1, c->entry_size);
 		if (!e)
@@ -139,14 +154,16 @@ struct cache_entry *read_cache_take(struct read_cache *c, uint64_t segment, uint
 		c->cnt++;
 	}
 	invalidate(c, e);
-	e->segment = segment;
+	e->key = key;
 	e->pos = pos;
 	return e;
 }
 
 void read_cache_charge(struct read_cache *c, struct cache_entry *e, size_t bytes)
 {
+	PRE(!e->is_valid && e->is_spent);
 	c->bytes += c->entry_size + bytes - e->bytes;
+	c->spent_bytes += c->entry_size + bytes - e->bytes;
 	e->bytes = c->entry_size + bytes;
 }
 
@@ -155,7 +172,7 @@ void read_cache_put(struct read_cache *c, struct cache_entry *e, uint64_t end)
 	PRE(!e->is_valid);
 	e->end = end;
 	e->is_valid = true;
-	hash_table_add(&c->by_segment, &e->by_segment, (uint32_t)e->segment);
+	hash_table_add(&c->by_log, &e->by_log, (uint32_t)e->key.log);
 	read_cache_use(c, e);
 }
 

@@ -6,9 +6,10 @@
  * number of entries is therefore too small for some topic, and every visit then decodes a whole
  * piece. This cache instead keeps the *current* piece of every reader, as far as its memory allows.
  *
- * A piece is *spent* once the piece after it has been loaded. Only a few spent pieces are kept, for
- * other readers at almost the same place. The memory of the others is reused, so a sequential
- * reader does not make the cache grow.
+ * A piece is *spent* once a later piece of its log has been loaded. Only a few spent pieces are
+ * kept, and the memory of the others is reused, so a reader that moves forward does not make the
+ * cache grow. A second reader further back may have to load its piece again, but only once for each
+ * piece that the first one loads.
  */
 #ifndef TOPICFS_STORE_READ_CACHE_H
 #define TOPICFS_STORE_READ_CACHE_H
@@ -17,13 +18,19 @@
 
 #include <stddef.h>
 
+/* Identifies a segment. Any numbers will do, if they are equal only for the same log or segment. */
+struct cache_key {
+	uint64_t log, segment;
+	int64_t base; /* orders the segments of a log */
+};
+
 /* The first member of the owner's struct, whose other members start as zeros. */
 struct cache_entry {
-	uint64_t segment; /* any number that identifies it */
+	struct cache_key key;
 	uint64_t pos, end;
 
 	/* Private. */
-	struct table_link by_segment; /* only while is_valid */
+	struct table_link by_log; /* only while is_valid */
 	struct list link;
 	uint64_t tick; /* of the last use; 0: it may be reused at once */
 	size_t bytes;
@@ -36,10 +43,10 @@ struct read_cache {
 	/* Private. */
 	size_t entry_size;
 	void (*fini)(struct cache_entry *e);
-	struct hash_table by_segment;
+	struct hash_table by_log;
 	struct list current, spent; /* the least recently used first */
 	unsigned cnt, spent_cnt;
-	size_t bytes;
+	size_t bytes, spent_bytes;
 	uint64_t tick, aged_tick;
 };
 
@@ -51,7 +58,7 @@ void read_cache_init(struct read_cache *c, size_t entry_size, void (*fini)(struc
 void read_cache_clear(struct read_cache *c);
 
 /* Returns the segment's valid entry after `e`, or its first one if e is NULL. NULL at the end. */
-struct cache_entry *read_cache_next(const struct read_cache *c, uint64_t segment,
+struct cache_entry *read_cache_next(const struct read_cache *c, struct cache_key key,
 				    const struct cache_entry *e);
 /* The current entry that was used last, or NULL. */
 struct cache_entry *read_cache_newest(const struct read_cache *c);
@@ -60,12 +67,12 @@ void read_cache_use(struct read_cache *c, struct cache_entry *e);
 /* No reader is likely to need e again, so the next piece reuses its memory. */
 void read_cache_release(struct read_cache *c, struct cache_entry *e);
 /* Invalidates all entries of the segment. */
-void read_cache_forget(struct read_cache *c, uint64_t segment);
+void read_cache_forget(struct read_cache *c, struct cache_key key);
 
 /* Returns an invalid entry for the piece at pos, or NULL without memory. It may still own the
  * buffers of another piece. Any other entry may be freed. */
-struct cache_entry *read_cache_take(struct read_cache *c, uint64_t segment, uint64_t pos);
-/* Reports the memory that an entry owns. */
+struct cache_entry *read_cache_take(struct read_cache *c, struct cache_key key, uint64_t pos);
+/* Reports the memory that a taken entry owns. */
 void read_cache_charge(struct read_cache *c, struct cache_entry *e, size_t bytes);
 /* Makes a taken entry valid. The next piece of its segment starts at `end`. */
 void read_cache_put(struct read_cache *c, struct cache_entry *e, uint64_t end);

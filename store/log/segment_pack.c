@@ -49,7 +49,7 @@ static ssize_t read_plain(struct segment *seg, int fd, void *buf, size_t len, ui
 ssize_t segment_read(struct segment *seg, void *buf, size_t len, uint64_t pos)
 {
 	struct batch_cache *c = plog_cache(seg->plog);
-	struct pack_file f = { .disk = seg->plog->disk, .id = seg->seed };
+	struct pack_file f = { .disk = seg->plog->disk, .id = segment_key(seg) };
 	int r;
 
 	f.fd = segment_fd(seg, SEGMENT_DATA);

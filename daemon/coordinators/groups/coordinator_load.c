@@ -8,7 +8,7 @@
 
 struct loader {
 	struct coordinator *c;
-	struct be_partition *log; /* that is being read */
+	struct be_partition *home; /* that is being read */
 	struct coord_damage damage;
 	struct buf intents; /* struct open_intent */
 	struct list ghosts;
@@ -276,7 +276,7 @@ static int load_record(struct loader *l, struct be_partition *home, const struct
 static int load_reading(void *ctx, const struct part_reading *got, bool is_damaged)
 {
 	struct loader *l = ctx;
-	struct be_partition *p = l->log;
+	struct be_partition *p = l->home;
 	int r = 0;
 
 	if (is_damaged)
@@ -301,7 +301,7 @@ static int load_partition(struct loader *l, struct be_partition *p, char *senten
 
 	if (r)
 		snprintf(sentence, SENTENCE_MAX, "%.300s", why.text);
-	l->log = p;
+	l->home = p;
 	return r ? r : tenure_replay(p, load_reading, l, sentence);
 }
 

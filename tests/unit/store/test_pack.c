@@ -286,7 +286,7 @@ static int get(struct fixture *f, uint32_t data_len, uint32_t cnt)
 {
 	static const char VALUE[] = "some values\n";
 	struct read_cache frames;
-	struct pack_file file = { .disk = f->d, .id = 1 };
+	struct pack_file file = { .disk = f->d };
 	struct pack *pk = NULL;
 	char got[sizeof(VALUE)];
 	uint8_t frame[100];

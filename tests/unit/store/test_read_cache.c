@@ -31,9 +31,18 @@ static int tear_down(void **state)
 	return 0;
 }
 
-static void read_at(uint64_t segment, uint64_t pos)
+/* Each segment has ten pieces. */
+static struct cache_key key_of(uint64_t log, uint64_t pos)
 {
-	const uint64_t start = pos - pos % PIECE_LEN;
+	const uint64_t base = pos / PIECE_LEN / 10;
+
+	return (struct cache_key){ log, base, (int64_t)base };
+}
+
+static void read_at(uint64_t log, uint64_t pos)
+{
+	const struct cache_key segment = key_of(log, pos);
+	const uint64_t start = pos / PIECE_LEN % 10 * PIECE_LEN;
 	struct cache_entry *e = NULL;
 
 	while ((e = read_cache_next(&cache, segment, e))) {
@@ -49,8 +58,8 @@ static void read_at(uint64_t segment, uint64_t pos)
 	load_cnt++;
 }
 
-/* Two readers merge 500 segments. Each pair of segments shares a hash. */
-static void test_merges_load_each_piece_once(void **state)
+/* Two readers merge 500 logs. Each pair of logs shares a hash. */
+static void test_merges_rarely_load_a_piece_again(void **state)
 {
 	for (uint64_t pos = 0; pos < 10ULL * PIECE_LEN; pos += 100) {
 		for (uint64_t i = 0; i < 500; i++) {
@@ -58,11 +67,19 @@ static void test_merges_load_each_piece_once(void **state)
 			read_at(i / 2 | (i % 2) << 32, pos + 50ULL * PIECE_LEN);
 		}
 	}
-	assert_int_equal(load_cnt, 2 * 500 * 10);
-	assert_in_range(cache.cnt, 2 * 500, 2 * 500 + 32);
+	assert_in_range(load_cnt, 2 * 500 * 10, 3 * 500 * 10);
+	assert_in_range(cache.cnt, 500, 2 * 500 + 33);
 }
 
-static void test_one_segment_keeps_few_pieces(void **state)
+static void test_a_reader_that_skips_pieces_reuses_them(void **state)
+{
+	for (uint64_t log = 0; log < 10; log++)
+		for (uint64_t i = 0; i < 30; i++)
+			read_at(log, i * 2 * PIECE_LEN);
+	assert_in_range(cache.cnt, 1, 10 + 33);
+}
+
+static void test_one_log_keeps_few_pieces(void **state)
 {
 	for (uint64_t i = 0; i < 1000; i++)
 		read_at(1, i * PIECE_LEN);
@@ -75,8 +92,8 @@ static void test_one_segment_keeps_few_pieces(void **state)
 static void test_memory_is_bounded_and_returned(void **state)
 {
 	cache.max_bytes = 10 * PIECE_BYTES;
-	for (uint64_t segment = 0; segment < 100; segment++) {
-		read_at(segment, 0);
+	for (uint64_t log = 0; log < 100; log++) {
+		read_at(log, 0);
 		assert_in_range(cache.cnt, 1, 10);
 	}
 	assert_int_equal(read_cache_age(&cache), 0);
@@ -92,18 +109,19 @@ static void test_forgetting_affects_one_segment(void **state)
 	read_at(1, 0);
 	read_at(1, 5ULL * PIECE_LEN);
 	read_at(2, 0);
-	read_cache_forget(&cache, 1);
-	assert_null(read_cache_next(&cache, 1, NULL));
-	assert_non_null(read_cache_next(&cache, 2, NULL));
+	read_cache_forget(&cache, key_of(1, 0));
+	assert_null(read_cache_next(&cache, key_of(1, 0), NULL));
+	assert_non_null(read_cache_next(&cache, key_of(2, 0), NULL));
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(test_merges_load_each_piece_once, set_up,
+		cmocka_unit_test_setup_teardown(test_merges_rarely_load_a_piece_again, set_up,
 						tear_down),
-		cmocka_unit_test_setup_teardown(test_one_segment_keeps_few_pieces, set_up,
+		cmocka_unit_test_setup_teardown(test_a_reader_that_skips_pieces_reuses_them, set_up,
 						tear_down),
+		cmocka_unit_test_setup_teardown(test_one_log_keeps_few_pieces, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_memory_is_bounded_and_returned, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(test_forgetting_affects_one_segment, set_up,
