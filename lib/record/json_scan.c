@@ -402,7 +402,8 @@ bool scan_value(struct scan *s, struct scan_value *ret)
 	after = (const char *)scan_any(&l, (const uint8_t *)s->pos, SCAN_DEPTH_MAX);
 	s->is_cut = l.is_cut;
 	if (!after)
-		return scan_fail(s, l.why ?: "a value is not valid JSON");
+		return scan_fail(s,
+				 l.why ?: "a value has a character that JSON does not allow there");
 	*ret = (struct scan_value){ .type = type,
 				    .text = s->pos + is_string,
 				    .len = (size_t)(after - s->pos) - (is_string ? 2 : 0),
@@ -437,6 +438,8 @@ bool scan_member(struct scan *s, struct scan_value *ret_name)
 {
 	if (!has_next(s, '}'))
 		return false;
+	if (scan_peek(s) == '}')
+		return scan_fail(s, "an object must not end with a comma");
 	if (scan_peek(s) != '"')
 		return scan_fail(s, "a field name must be a string");
 	return scan_value(s, ret_name) &&

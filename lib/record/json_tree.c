@@ -91,7 +91,8 @@ int json_tree_parse(struct json_tree *t, const void *text, size_t len,
 	if (t->error_pos < len)
 		return sentence_refuse(ret_sentence, "invalid JSON: the text is not UTF-8");
 	t->error_pos = s.is_cut ? len : (size_t)(s.error_at - (const char *)text);
-	r = sentence_refuse(ret_sentence, "invalid JSON: %s", s.why);
+	r = sentence_refuse(ret_sentence, "invalid JSON: %s",
+			    s.is_cut ? "the text is incomplete" : s.why);
 	return s.is_cut ? -ENODATA : r;
 }
 
