@@ -16,7 +16,7 @@ UNPROBED = {
         ("Uncommitted data and batches", "refers to another section",
          "mount/limits/limits_transactions.py"),
         ("Dead letters in flight, by the group's owner", "not visible to a client", None),
-        ("Kafka requests that the gateway itself is serving", "needs 12,288 threads", None),
+        ("Kafka logins in progress", "needs 12,288 threads", None),
         *((row, "needs a small memory budget", "mount/limits/memory_growth.py") for row in (
             "Idempotent producers that a partition remembers",
             "Appends with acks=0 or 1 that are not replicated yet",
