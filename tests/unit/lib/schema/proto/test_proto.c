@@ -61,7 +61,7 @@ static void test_errors_name_line_and_column(void **state)
 		 "reference \"loop.proto\": line 1, column 8: \"loop.proto\" imports itself");
 	rejected("IgUKA2E7Yg==", -EINVAL, "schema: the descriptor: \"a;b\" is not a valid name");
 	rejected("{\"a\":1,\n \"é\":2,}", -EINVAL,
-		 "invalid JSON: a field name must be a string, at line 2, "
+		 "invalid JSON: an object must not end with a comma, at line 2, "
 		 "column 8");
 }
 
