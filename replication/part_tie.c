@@ -119,6 +119,20 @@ void part_tie_seal(struct part_tie **tie)
 	release_all(t);
 }
 
+void part_tie_drop(struct part_tie **tie)
+{
+	if (!*tie)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &(*tie)->strands) {
+		struct strand *s = LIST_ENTRY(pos, struct strand, of_tie);
+
+		list_remove(&s->of_part);
+		free(s);
+	}
+	free(*tie);
+	*tie = NULL;
+}
+
 void part_ties_step(struct part_flush *f)
 {
 	if (first_of(f))

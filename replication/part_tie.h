@@ -13,5 +13,7 @@ struct part_tie;
 void part_tie_add(struct part_tie **tie, struct be_partition *p);
 /* No more appends follow. Takes *tie, which may be NULL. */
 void part_tie_seal(struct part_tie **tie);
+/* Takes *tie like part_tie_seal(), but does not touch the logs, which a shutdown has closed. */
+void part_tie_drop(struct part_tie **tie);
 
 #endif

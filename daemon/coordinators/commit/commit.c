@@ -604,7 +604,7 @@ void commit_fini(struct commit *c)
 	if (c->state == COMMIT_OPEN)
 		unpin(c);
 	list_remove(&c->link);
-	part_tie_seal(&c->tie);
+	part_tie_drop(&c->tie);
 	if (c->sync_cnt)
 		parts_cancel_await(c->engine->parts, &c->synced);
 	c->sync_cnt = 0;
