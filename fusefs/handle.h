@@ -64,7 +64,8 @@ struct handle {
 	struct be_transaction *transaction;
 	struct list of_transaction; /* its `files` */
 	/* Of a transaction's `control` (transactions/transaction_guard.h). */
-	int rejected;			 /* the errno of a write that fails the commit */
+	int rejected;	    /* the errno of a write that fails the commit */
+	bool is_superseded; /* a newer session of its ID has begun on this forwarding mount */
 	struct interceptor *interceptor; /* of write/held_line.h; owned, or NULL */
 	int32_t opener; /* the process that opened a file that can hold lines; 0: unknown */
 	struct write_marks marks;

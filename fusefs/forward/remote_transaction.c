@@ -125,6 +125,19 @@ void remote_transaction_opened(struct remote_file *f, const uint8_t *extra, size
 		f->session = le64_load(extra);
 }
 
+/* The coordinator has just accepted a `begin` of f, so it rejects the older sessions of that ID for
+ * good. Their commits must get its answer, and not fail because of a write of the new session. */
+static void supersede_older(struct remote *r, const struct remote_file *f)
+{
+	LIST_FOREACH(pos, &r->files) {
+		const struct remote_file *c = LIST_ENTRY(pos, struct remote_file, link);
+
+		if (has_session(c) && c->session && c->session < f->session &&
+		    !strcmp(c->h->path, f->h->path))
+			c->h->is_superseded = true;
+	}
+}
+
 void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a)
 {
 	static const char begin[] = "begin";
@@ -140,6 +153,7 @@ void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a)
 	if (len < strlen(begin) || memcmp(text, begin, strlen(begin)) != 0)
 		return;
 	transaction_guard_begin(a->r->fs, f->h);
+	supersede_older(a->r, f);
 	f->pos++;
 	remote_put(a->r->fs, f);
 }

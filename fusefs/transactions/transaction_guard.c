@@ -20,6 +20,7 @@ void transaction_guard_begin(struct fs *fs, struct handle *control)
 		if (transaction_guard_covers(h, control))
 			held_line_discard(fs, h, "its transaction has ended");
 	control->rejected = 0;
+	control->is_superseded = false;
 }
 
 bool transaction_guard_refuses(struct fs_req *req, const struct handle *h, struct word command)
@@ -32,7 +33,7 @@ bool transaction_guard_refuses(struct fs_req *req, const struct handle *h, struc
 	 */
 	if (h->transaction ? fs->transactions->check(fs->transactions->ctx, h->transaction,
 						     &(struct be_why){ 0 })
-			   : fs_is_repeated(fs))
+			   : h->is_superseded || fs_is_repeated(fs))
 		return false;
 	if (h->rejected) {
 		fs_refuse_handle(req, -ECANCELED, h,

@@ -27,6 +27,18 @@ def attempt(mount: Node, name: str, bad: bytes, reloads: bool = False) -> None:
     assert_eq(b"whole\n", mount.read(f"topics/{name}/0"))
 
 
+def fence(mount: Node) -> None:
+    """The rejected write of a new session does not hide that the old one is fenced."""
+    path = mount.path("transactions/large/control")
+    with opened(path, os.O_RDWR) as old:
+        os.write(old, b"begin\n")
+        with opened(path, os.O_RDWR) as new:
+            os.write(new, b"begin\n")
+            assert_errno("EMSGSIZE", mount.append, "transactions/large/topics/large/0.msg", HUGE)
+            assert_errno("ESTALE", os.write, old, b"commit\n")
+            assert_errno("ECANCELED", os.write, new, b"commit\n")
+
+
 # The writer's mount rejects the first message, and the coordinator the second.
 HUGE, LARGE = b"x" * 1044481, b"x" * 2000
 for brokers, client in ((TOPICFS, TOPICFS), (release("47e0a9ce"), TOPICFS),
@@ -40,6 +52,7 @@ for brokers, client in ((TOPICFS, TOPICFS), (release("47e0a9ce"), TOPICFS),
     with cluster, mounted:
         attempt(mounted, "large", LARGE)
         if client == TOPICFS:
+            fence(mounted)
             attempt(mounted, "huge", HUGE)
             attempt(mounted, "reloaded", HUGE, reloads=True)
     cluster[1].wipe()
