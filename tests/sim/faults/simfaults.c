@@ -33,10 +33,28 @@ static void cut_some(struct simcluster *c, bool heals)
 	}
 }
 
+/* A partition that is created while the other brokers are down starts with one in-sync replica. If
+ * that disk is replaced, only an operator can bring the partition back. */
+static bool has_only_copy(struct simcluster *c, unsigned victim)
+{
+	const struct metadata *md = simcluster_metadata_of(&c->fleet.v[victim]);
+	const struct metadata_topic *t;
+
+	for (uint32_t i = 0; md && (t = metadata_topic_at(md, i)); i++) {
+		for (uint32_t n = 0; t->partitions && n < t->partition_cnt; n++) {
+			const struct metadata_partition *p = &t->partitions[n];
+
+			if (__builtin_popcount(p->joined) == 1 && p->leader == victim + 1)
+				return true;
+		}
+	}
+	return false;
+}
+
 static void stop_one(struct simcluster *c, unsigned i)
 {
 	struct fleet_broker *b = &c->fleet.v[i];
-	bool loses = simfaults_may_lose(c, i);
+	bool loses = simfaults_may_lose(c, i), may_wipe = !has_only_copy(c, i);
 
 	switch (fleet_rnd(&c->fleet, 6)) {
 	case 0:
@@ -50,7 +68,7 @@ static void stop_one(struct simcluster *c, unsigned i)
 			simcluster_kill(c, i, true);
 			c->has_lost[i] = true;
 			c->seen.lost_power++;
-			if (!fleet_rnd(&c->fleet, 3))
+			if (!fleet_rnd(&c->fleet, 3) && may_wipe)
 				simcluster_wipe(c, i);
 			return;
 		}
