@@ -10,12 +10,13 @@ daemon/config_CHECKS := service_settings
 FOLDERS += daemon/core/backend
 daemon/core/backend_SRC := view.c view_position.c
 daemon/core/backend_USES := lib/quota lib/record replication/part.h
+daemon/core/backend_CHECKS := test_view consume_seek group_seek
 
 # The processes and users behind requests.
 FOLDERS += daemon/core/callers
 daemon/core/callers_SRC := caller.c labels.c session_process.c
 daemon/core/callers_USES := lib/protocol/thin.h
-daemon/core/callers_CHECKS := mode_checks thin_*
+daemon/core/callers_CHECKS := group_access mode_checks thin_*
 
 # The broker's interface for the next six modules: shared services, topic table and callbacks.
 FOLDERS += daemon/core
@@ -23,7 +24,7 @@ daemon/core_SRC := host.c host_access.c host_elect.c host_state.c host_topics.c 
 	tenure.c health_list.c
 daemon/core_USES := daemon/core store/store.h lib/protocol/place.h store/tier/bucket.h replication \
 	daemon/config raft/metalog raft/metadata lib/quota lib/record/base64.h
-daemon/core_CHECKS := health_* mode_checks
+daemon/core_CHECKS := transaction_shards health_* mode_checks
 
 # The broker's side of users, ACLs and quotas.
 FOLDERS += daemon/access
@@ -133,7 +134,7 @@ FOLDERS += daemon/trash
 daemon/trash_SRC := erasure.c trash.c trash_plan.c
 daemon/trash_USES := daemon/coordinators/groups daemon/coordinators/producers lib/net/net.h \
 	lib/quota lib/record store raft/metadata replication daemon/core
-daemon/trash_CHECKS := trash_* mixed
+daemon/trash_CHECKS := expiry_rules trash_* mixed
 
 # Assembles the modules; topics, cluster/control and metrics.
 FOLDERS += daemon/broker
@@ -177,3 +178,4 @@ daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \
 	test_metalog.c test_mount_scope.c test_mounts.c test_options.c test_originals.c \
 	test_producer.c test_quorum.c test_quorum_snapshot.c test_transactions.c \
 	test_verify.c test_wire.c
+daemon_CHECKS := test_cluster

@@ -21,8 +21,8 @@ fusefs_CHECKS := produce_programs consume_programs names_forgotten cluster consu
 FOLDERS += fusefs/kernel
 fusefs/kernel_SRC := inode_size.c kernel.c mount_point.c session.c splicer.c
 fusefs/kernel_USES := $(fusefs_BELOW) fusefs
-fusefs/kernel_CHECKS := produce_programs consume_programs consume_splice consume_poll \
-	relay_replays shell_tools
+fusefs/kernel_CHECKS := produce_large_pages produce_programs consume_programs consume_splice \
+	consume_poll relay_replays shell_tools
 
 # The permission checks of the mount and the socket.
 FOLDERS += fusefs/permission

@@ -2,7 +2,8 @@
 FOLDERS += daemon/coordinators/commit
 daemon/coordinators/commit_SRC := commit.c
 daemon/coordinators/commit_USES := replication
-daemon/coordinators/commit_CHECKS := model_commit transaction_rules commit_rules steps
+daemon/coordinators/commit_CHECKS := kafka_transaction_corrupt tier_rules model_commit \
+	transaction_rules commit_rules steps
 
 # The group coordinator: offsets, members and dead letters.
 FOLDERS += daemon/coordinators/groups
