@@ -101,8 +101,8 @@ int part_rebuild_on_export(struct part_replica *pr, const void *data, size_t len
 	/* A repair of a complete log adds no dependency. */
 	if (reader.from < log->next_offset && pr->is_current && is_complete_member(pr))
 		return 0;
-	return copy_mark_set(log,
-			     (struct copy_mark){ MAX(pr->r.set.epoch, 1), log->copy_mark.end });
+	return store_mark_copy(pr->part->topic->all->store, log,
+			       (struct copy_mark){ MAX(pr->r.set.epoch, 1), log->copy_mark.end });
 }
 
 /* A restart or a snapshot can hide any election. Only a direct change from one leader to a member

@@ -19,6 +19,7 @@
 #include "store/copy.h"
 
 #include "lib/base/log.h"
+#include "store/log/copy_mark.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
@@ -52,6 +53,11 @@ int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *da
 	    store_part_of(p)->unsynced_bytes > STORE_CLEANED_BYTES)
 		sync_begin(s, store_part_of(p));
 	return err;
+}
+
+int store_mark_copy(struct store *s, struct plog *p, struct copy_mark m)
+{
+	return store_part_make(s, p) ?: copy_mark_set(p, m);
 }
 
 /* Whether no request in flight concerns this log, apart from compaction. */

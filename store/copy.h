@@ -118,6 +118,8 @@ MUST_CHECK int store_export(struct store *s, struct plog *p, int64_t offset, siz
  */
 MUST_CHECK int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *data,
 			    size_t len, bool is_internal);
+/* Calls copy_mark_set(), after creating the directory of a log that has none yet. Blocking. */
+MUST_CHECK int store_mark_copy(struct store *s, struct plog *p, struct copy_mark m);
 
 /*
  * Truncates the log at `offset`, or at the start of the batch that contains it. *ret_end is the new
