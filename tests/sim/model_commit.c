@@ -368,6 +368,7 @@ bool part_may_block(struct parts *all, bool may) { return false; }
 int part_open_to_append(struct be_partition *p, struct be_why *why) { return 0; }
 void part_tie_add(struct part_tie **tie, struct be_partition *p) {}
 void part_tie_seal(struct part_tie **tie) {}
+void part_tie_drop(struct part_tie **tie) {}
 // clang-format on
 
 /* ---- Owners ---- */
