@@ -45,7 +45,11 @@ func mountQueue(jobs, perCall int) (func() worker, func()) {
 	must(os.WriteFile(group+"/config", fmt.Appendf(nil, "mode=queue\nmax.poll.records=%d\n", perCall), 0))
 	lines := bytes.Repeat(append(job, '\n'), 1000)
 	for range jobs / 1000 {
-		must(os.WriteFile(topic+"/0", lines, 0))
+		partition, err := os.OpenFile(topic+"/0", os.O_WRONLY|os.O_APPEND, 0)
+		must(err)
+		_, err = partition.Write(lines)
+		must(err)
+		must(partition.Close())
 	}
 	return func() worker {
 			if *httpAddress != "" {
