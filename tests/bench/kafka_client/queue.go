@@ -42,7 +42,7 @@ func mountQueue(jobs, perCall int) (func() worker, func()) {
 	topic, group := filepath.Join(*mount, "topics", name), filepath.Join(*mount, "groups", name)
 	must(os.Mkdir(topic, 0o755))
 	must(os.Mkdir(group, 0o755))
-	must(os.WriteFile(group+"/config", fmt.Appendf(nil, "mode=queue\nmax.poll.records=%d\n", perCall), 0))
+	must(os.WriteFile(group+"/config", fmt.Appendf(nil, "mode=queue\ncommit=next-read\nmax.poll.records=%d\n", perCall), 0))
 	lines := bytes.Repeat(append(job, '\n'), 1000)
 	for range jobs / 1000 {
 		partition, err := os.OpenFile(topic+"/0", os.O_WRONLY|os.O_APPEND, 0)
