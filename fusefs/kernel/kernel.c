@@ -2,9 +2,9 @@
 
 #include "fusefs/fs_wire.h"
 #include "fusefs/restart/relay.h"
+#include "lib/base/fund.h"
 
 #include <linux/fuse.h>
-#include <stdlib.h>
 
 static struct iovec iov_of(const void *data, size_t len)
 {
@@ -76,10 +76,11 @@ void kernel_receive(struct kernel *k, const void *message, size_t len)
 			interrupt(k, le64_load(in.data.text));
 		return;
 	}
-	req = r ? NULL : malloc(sizeof(*req));
+	/* The file must see every request: a rejected write, for one, voids its incomplete line. */
+	req = r ? NULL : fund_realloc(NULL, 1, sizeof(*req));
 	fs_req_init(req ?: &failed, &k->transport, &in);
 	if (!req) {
-		fs_reply_err(&failed, r ?: -ENOMEM);
+		fs_reply_err(&failed, r);
 		return;
 	}
 	req->message = (struct word){ message, len };
