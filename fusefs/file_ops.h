@@ -22,7 +22,7 @@ struct file_write {
 	int flags;
 };
 
-/* What the previous process has left of an open file. */
+/* The state of an open file, as the previous process saved it. */
 struct saved_file {
 	const struct relay_file *record;
 	struct be_caller opener;

@@ -156,8 +156,8 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 		if (!t || partition >= t->part_cnt ||
 		    is_passed(g, t->parts[partition], k.order, from))
 			continue;
-		/* A log that has lost its end goes on there. Other replicas may have more than is
-		 * known here. */
+		/* An offset past the log's end is lowered to that end. Another replica may have
+		 * more records than this one, so a replicated partition keeps the offset. */
 		if (t->parts[partition]->replica)
 			c->may_be_ahead = true;
 		else if (!k.is_past_end && coord_knows_ends(t->parts[partition], &start, &end) &&
