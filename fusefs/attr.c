@@ -168,7 +168,7 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 		   w->kind != NODE_GROUP_KAFKA) {
 		fs_attr_size(&st, text_len(fs, w, uid));
 		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS || node_is_gathered(w->kind))
-			set_ms(&st.st_mtim, fs->be.now_ms(fs->be.ctx));
+			set_ms(&st.st_mtim, be_now_ms(fs->host));
 	}
 	*ret = st;
 }

@@ -39,7 +39,7 @@ static void put_error(struct fs *fs, int err, const struct be_caller *c, const c
 	}
 	/* Who is on another mount reads it there. */
 	if (pid < SESSION_FOREIGN)
-		errors_put(fs->errors, fs->be.now_ms(fs->be.ctx), err, &who, path, sentence);
+		errors_put(fs->errors, be_now_ms(fs->host), err, &who, path, sentence);
 	snprintf(fs->remark, sizeof(fs->remark), "%s", sentence);
 	fs->remark_err = err;
 }
@@ -85,7 +85,7 @@ void fs_refuse(struct fs_req *req, int err, const struct where *w, const char *c
 
 int handle_errno(const struct fs *fs, const struct handle *h, int err)
 {
-	if (err == -ESTALE && handle_is_gone(h) && fs->topics->has_deleted_errno(fs->topics->ctx))
+	if (err == -ESTALE && handle_is_gone(h) && be_has_deleted_errno(fs->host))
 		return -ENODEV;
 	return err;
 }
@@ -333,7 +333,7 @@ bool fs_idle(struct fs *fs)
 
 bool fs_step(struct fs *fs)
 {
-	if (fs->late && fs->be.now_ms(fs->be.ctx) != fs->late_ms)
+	if (fs->late && be_now_ms(fs->host) != fs->late_ms)
 		member_flush(fs);
 	if (!fs_has_more(fs))
 		return false;

@@ -38,13 +38,7 @@ struct relay;
 
 struct fs {
 	struct backend be;
-	/* The tables of be, by subject. */
-	const struct topic_backend *topics;
-	const struct group_backend *groups;
-	const struct producer_backend *producers;
-	const struct transaction_backend *transactions;
-	const struct schema_backend *schemas;
-	const struct link_backend *links;
+	struct host *host;   /* borrowed */
 	struct relay *relay; /* borrowed; NULL: the mount ends with this process */
 	struct parts *parts; /* borrowed */
 	struct fuse_session

@@ -147,9 +147,9 @@ void handle_free(struct fs *fs, struct handle *h)
 	inode_size_count_reader(fs, h, -1);
 	node_unhold(fs, h->node);
 	if (h->topic)
-		fs->topics->unref(fs->topics->ctx, h->topic);
+		host_topic_unref(fs->host, h->topic);
 	if (h->group)
-		fs->groups->unref(fs->groups->ctx, h->group);
+		be_group_unref(fs->host, h->group);
 	tally_subtract(&fs->user_handles, h->uid, 1);
 	file_memory_set(fs, h->uid, &h->charged, 0);
 	h->magic = 0;

@@ -53,12 +53,7 @@ int fs_init(struct fs *fs, const struct backend *be)
 {
 	*fs = (struct fs){ .be = *be,
 			   .parts = be->parts,
-			   .topics = be->topics,
-			   .groups = be->groups,
-			   .producers = be->producers,
-			   .transactions = be->transactions,
-			   .schemas = be->schemas,
-			   .links = be->links,
+			   .host = be->host,
 			   .filter_text = viewer_filter,
 			   .serve = ops_serve,
 			   .write = ops_write,
@@ -74,7 +69,7 @@ int fs_init(struct fs *fs, const struct backend *be)
 	list_init(&fs->ranges.entries);
 	list_init(&fs->open_ranges);
 	key_dirs_init(&fs->keys);
-	fs->born_ms = be->now_ms(be->ctx);
+	fs->born_ms = be_now_ms(fs->host);
 	fs->scratch = malloc(SCRATCH_LEN);
 	fs->errors = errors_new();
 	fs->locks = lock_new(LOCK_CNT_MAX);

@@ -40,9 +40,8 @@ uint64_t node_offsets_id(const struct be_group *g, const struct be_topic *t)
 
 static struct be_transaction *transaction_of(const struct fs *fs, uint64_t serial)
 {
-	return remote_has_transactions(fs)
-		       ? remote_transaction(fs, serial)
-		       : fs->transactions->by_serial(fs->transactions->ctx, serial);
+	return remote_has_transactions(fs) ? remote_transaction(fs, serial)
+					   : be_txn_by_serial(fs->host, serial);
 }
 
 static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
@@ -54,28 +53,28 @@ static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
 	case NODE_KEY_DIR:
 		ret->key = key_dir_find(&fs->keys, nodeid);
 		if (ret->key)
-			ret->topic = fs->topics->by_serial(fs->topics->ctx, ret->key->topic);
+			ret->topic = host_topic_by_serial(fs->host, ret->key->topic);
 		return ret->topic != NULL;
 	case NODE_TOPIC:
 	case NODE_KEYS:
 	case NODE_BY_KEY:
 	case NODE_AFTER:
 	case NODE_PRODUCERS:
-		ret->topic = fs->topics->by_serial(fs->topics->ctx, serial);
+		ret->topic = host_topic_by_serial(fs->host, serial);
 		return ret->topic != NULL;
 	case NODE_GROUP:
 	case NODE_STREAMS:
 	case NODE_OFFSETS:
 	case NODE_MEMBERS:
-		ret->group = fs->groups->by_serial(fs->groups->ctx, serial);
+		ret->group = be_group_by_serial(fs->host, serial);
 		return ret->group != NULL;
 	case NODE_SUBJECT:
-		return fs->schemas->subject_by_serial(fs->schemas->ctx, serial, &ret->subject);
+		return be_subject_by_serial(fs->host, serial, &ret->subject);
 	case NODE_LINK:
-		return fs->links->by_serial(fs->links->ctx, serial, &ret->link);
+		return be_link_by_serial(fs->host, serial, &ret->link);
 	case NODE_OFFSETS_TOPIC:
-		ret->group = fs->groups->by_serial(fs->groups->ctx, serial >> PAIR_BITS);
-		ret->topic = fs->topics->by_serial(fs->topics->ctx, serial & PAIR_MASK);
+		ret->group = be_group_by_serial(fs->host, serial >> PAIR_BITS);
+		ret->topic = host_topic_by_serial(fs->host, serial & PAIR_MASK);
 		return ret->group && ret->topic;
 	case NODE_TRANSACTION:
 	case NODE_TRANSACTION_TOPICS:
@@ -85,7 +84,7 @@ static bool find_dir(struct fs *fs, uint64_t nodeid, struct where *ret)
 	case NODE_TRANSACTION_TOPIC:
 	case NODE_TRANSACTION_BY_KEY:
 		ret->transaction = transaction_of(fs, serial >> PAIR_BITS);
-		ret->topic = fs->topics->by_serial(fs->topics->ctx, serial & PAIR_MASK);
+		ret->topic = host_topic_by_serial(fs->host, serial & PAIR_MASK);
 		return ret->transaction && ret->topic;
 	default:
 		return false;
@@ -192,11 +191,11 @@ static void release(struct fs *fs, struct node *n)
 {
 	take_idle(fs, n);
 	if (n->topic)
-		fs->topics->unref(fs->topics->ctx, n->topic);
+		host_topic_unref(fs->host, n->topic);
 	if (n->group)
-		fs->groups->unref(fs->groups->ctx, n->group);
+		be_group_unref(fs->host, n->group);
 	if (n->transaction)
-		fs->transactions->unref(fs->transactions->ctx, n->transaction);
+		be_txn_unref(n->transaction);
 	key_dir_unref(&fs->keys, n->key);
 	free(n->name);
 	*n = (struct node){ .idx = n->idx, .next_free = fs->node_free };
@@ -241,7 +240,7 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 	if (view)
 		n->view = *view;
 	if (has_age) {
-		int64_t now_ms = fs->be.now_ms(fs->be.ctx);
+		int64_t now_ms = be_now_ms(fs->host);
 
 		position_fix(&n->view.from, now_ms);
 		position_fix(&n->view.to, now_ms);

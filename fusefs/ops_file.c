@@ -153,7 +153,7 @@ static bool keep_open(struct fs *fs, struct fs_req *req, struct handle *h, int f
 	}
 	p->flags = (unsigned)flags;
 	p->finish = finish_open;
-	r = fs->groups->keep(fs->groups->ctx, h->group, &p->done);
+	r = be_group_keep(fs->host, h->group, &p->done);
 	if (r == -EINPROGRESS) {
 		redo_keep(fs, p);
 		return true;

@@ -144,7 +144,7 @@ static int look_up(struct fs *fs, struct fs_req *req, const struct where *dir, c
 		}
 	}
 	if (dir->kind == NODE_TOPICS) {
-		t = fs->topics->find(fs->topics->ctx, name);
+		t = host_topic_find(fs->host, name);
 		if (!t)
 			return -ENOENT;
 		*ret_id = node_dir_id(NODE_TOPIC, t->serial);
@@ -371,12 +371,11 @@ static void set_perm(struct fs_req *req, const struct where *w, const struct sta
 	p->finish = finish_setattr;
 	fs_caller(req, &c);
 	if (w->group)
-		r = fs->groups->perm(fs->groups->ctx, w->group, &c, &perm, &p->done, &why);
+		r = be_group_perm(fs->host, w->group, &c, &perm, &p->done, &why);
 	else if (w->subject.name)
-		r = fs->schemas->subject_perm(fs->schemas->ctx, c.uid, w->subject.name, &perm,
-					      &p->done, &why);
+		r = be_subject_perm(fs->host, c.uid, w->subject.name, &perm, &p->done, &why);
 	else
-		r = fs->topics->perm(fs->topics->ctx, w->topic, &c, &perm, &p->done, &why);
+		r = be_topic_perm(fs->host, w->topic, &c, &perm, &p->done, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, &p->done, r, &why);
 }
@@ -425,7 +424,7 @@ void fs_add_remover(struct fs *fs, pid_t pid, uint64_t nodeid)
 	fs->removers[fs->remover_next++ % REMOVER_CNT] =
 		(struct remover){ .tgid = session_tgid(pid),
 				  .nodeid = nodeid,
-				  .until_ms = fs->be.now_ms(fs->be.ctx) + REMOVER_MS };
+				  .until_ms = be_now_ms(fs->host) + REMOVER_MS };
 }
 
 static void remember_remover(struct fs *fs, struct fs_req *req, const struct where *w)
@@ -435,7 +434,7 @@ static void remember_remover(struct fs *fs, struct fs_req *req, const struct whe
 
 static bool is_remover(struct fs *fs, struct fs_req *req, const struct where *w)
 {
-	int64_t now = fs->be.now_ms(fs->be.ctx);
+	int64_t now = be_now_ms(fs->host);
 	int32_t tgid = session_tgid(req->caller.pid);
 	/* Schemas can be unlinked, so only a failure elsewhere reveals a recursive delete. */
 	bool is_schema = w->kind == NODE_SUBJECT || w->kind == NODE_SCHEMAS;
@@ -471,13 +470,13 @@ static bool find_named(struct fs *fs, enum node_kind dir, const char *name, stru
 				       : dir == NODE_LINKS   ? NODE_LINK
 							     : NODE_TOPIC };
 	if (dir == NODE_LINKS)
-		return fs->links->find(fs->links->ctx, name, &ret->link);
+		return be_link_find(fs->host, name, &ret->link);
 	if (dir == NODE_SCHEMAS)
-		return fs->schemas->subject_find(fs->schemas->ctx, name, &ret->subject);
+		return be_subject_find(fs->host, name, &ret->subject);
 	if (dir == NODE_GROUPS)
-		ret->group = fs->groups->find(fs->groups->ctx, name);
+		ret->group = be_group_find(fs->host, name);
 	else
-		ret->topic = fs->topics->find(fs->topics->ctx, name);
+		ret->topic = host_topic_find(fs->host, name);
 	return ret->group || ret->topic;
 }
 
@@ -550,14 +549,13 @@ void op_mkdir(struct fs_req *req, const struct where *w)
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	if (w->kind == NODE_GROUPS)
-		r = fs->groups->create(fs->groups->ctx, name, &c, mode & 0777, &p->done, &why);
+		r = be_group_create(fs->host, name, &c, mode & 0777, &p->done, &why);
 	else if (w->kind == NODE_SCHEMAS)
-		r = fs->schemas->subject_create(fs->schemas->ctx, name, &c, mode & 0777, &p->done,
-						&why);
+		r = be_subject_create(fs->host, name, &c, mode & 0777, &p->done, &why);
 	else if (w->kind == NODE_LINKS)
-		r = fs->links->create(fs->links->ctx, name, &c, &p->done, &why);
+		r = be_link_create(fs->host, name, &c, &p->done, &why);
 	else
-		r = fs->topics->create(fs->topics->ctx, name, &c, mode & 0777, &p->done, &why);
+		r = be_topic_create(fs->host, name, &c, mode & 0777, &p->done, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, &p->done, r, &why);
 }
@@ -592,14 +590,13 @@ static void rmdir_named(struct fs_req *req, const char *name, const struct where
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
 	if (w->group)
-		r = fs->groups->delete (fs->groups->ctx, w->group, &c, &p->done, &why);
+		r = be_group_delete(fs->host, w->group, &c, &p->done, &why);
 	else if (w->subject.name)
-		r = fs->schemas->subject_delete(fs->schemas->ctx, c.uid, w->subject.name, &p->done,
-						&why);
+		r = be_subject_delete(fs->host, c.uid, w->subject.name, &p->done, &why);
 	else if (w->link.name)
-		r = fs->links->remove(fs->links->ctx, w->link.serial, &c, &p->done, &why);
+		r = be_link_remove(fs->host, w->link.serial, &c, &p->done, &why);
 	else
-		r = fs->topics->delete (fs->topics->ctx, w->topic, &c, &p->done, &why);
+		r = be_topic_delete(fs->host, w->topic, &c, &p->done, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, &p->done, r, &why);
 }
@@ -720,9 +717,9 @@ void ops_list_dir(struct fs_req *req, struct listing *l, const struct where *w)
 	if (node_is_link(w->kind))
 		link_list(req, l, w);
 	if (w->kind == NODE_TOPICS) {
-		struct be_topic *t = fs->topics->next(fs->topics->ctx, "");
+		struct be_topic *t = host_topic_next(fs->host, "");
 
-		for (; t; t = fs->topics->next(fs->topics->ctx, t->name)) {
+		for (; t; t = host_topic_next(fs->host, t->name)) {
 			struct where tw = { .kind = NODE_TOPIC, .topic = t };
 
 			listing_add_resource(req, l, t->name, &tw);
@@ -736,7 +733,7 @@ void op_statfs(struct fs_req *req)
 	struct statvfs st = { .f_bsize = 4096, .f_frsize = 4096, .f_namemax = NODE_NAME_MAX };
 	uint64_t total, free;
 
-	fs->be.space(fs->be.ctx, &total, &free);
+	be_space(fs->host, &total, &free);
 	st.f_blocks = total / 4096;
 	st.f_bfree = st.f_bavail = free / 4096;
 	fs_reply(req, &(struct fs_reply){ .space = &st });

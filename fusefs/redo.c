@@ -180,26 +180,25 @@ bool fs_makes_sure(struct fs_req *req, const struct where *w)
 bool fs_awaits_text(struct fs_req *req, enum node_kind kind)
 {
 	struct fs *fs = req->fs;
-	const struct backend *be = &fs->be;
 	int (*prepare)(void *ctx, struct completion *token) = NULL;
 
-	if (node_is_gathered(kind))
-		prepare = kind == NODE_STATS ? be->stats_gather : be->health_gather;
-	else if (kind == NODE_METRICS && be->metrics_are_sliced && be->metrics_are_sliced(be->ctx))
-		prepare = be->metrics_prepare;
+	if (node_is_gathered(kind) && fs->remote)
+		prepare = kind == NODE_STATS ? be_stats_gather : be_health_gather;
+	else if (kind == NODE_METRICS && be_metrics_are_sliced(fs->host))
+		prepare = be_metrics_prepare;
 	if (req->attempts.is_sure || !prepare)
 		return false;
 	/* The text includes the offsets that groups have committed. */
 	member_flush(fs);
 	req->attempts.is_sure = true;
-	fs_redo_after(req, prepare, be->ctx);
+	fs_redo_after(req, prepare, fs->host);
 	return true;
 }
 
 bool fs_awaits_topic(struct fs_req *req, const char *name)
 {
 	const struct fs *fs = req->fs;
-	const struct be_topic *topic = fs->topics->find(fs->topics->ctx, name);
+	const struct be_topic *topic = host_topic_find(fs->host, name);
 
 	return topic && awaits_barrier(req, topic, true);
 }

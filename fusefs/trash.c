@@ -13,14 +13,14 @@ static const char *next_entry(struct fs *fs, enum node_kind dir, uint32_t *idx, 
 
 	*ret = (struct where){ .kind = dir == NODE_TRASH_TOPICS ? NODE_TOPIC : NODE_GROUP };
 	do
-		name = fs->topics->trash_at(fs->topics->ctx, (*idx)++, &ret->topic, &ret->group);
+		name = be_trash_at(fs->host, (*idx)++, &ret->topic, &ret->group);
 	while (name && (ret->kind == NODE_TOPIC ? !ret->topic : !ret->group));
 	return name;
 }
 
 int trash_look_up(struct fs *fs, enum node_kind dir, const char *name, uint64_t *ret_id)
 {
-	uint32_t idx = fs->topics->trash_find(fs->topics->ctx, name);
+	uint32_t idx = be_trash_find(fs->host, name);
 	struct where w;
 	const char *entry = next_entry(fs, dir, &idx, &w);
 
@@ -76,7 +76,7 @@ void trash_rename(struct fs_req *req, const struct where *from, const char *name
 		return;
 	snprintf(p->name, sizeof(p->name), "%s", name);
 	fs_caller(req, &c);
-	r = fs->topics->restore(fs->topics->ctx, name, new_name, &c, &p->done, &why);
+	r = be_trash_restore(fs->host, name, new_name, &c, &p->done, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, &p->done, r, &why);
 }

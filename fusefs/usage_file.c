@@ -18,7 +18,6 @@ struct usage_file {
 
 static void put_usage(const struct fs *fs, uint32_t uid, struct buf *out)
 {
-	const struct access_backend *access = fs->be.access;
 	const struct limiter *l = fs->be.limiter;
 
 	for (unsigned key = 0; key < QUOTA_KEY_CNT; key++) {
@@ -33,7 +32,7 @@ static void put_usage(const struct fs *fs, uint32_t uid, struct buf *out)
 			buf_printf(out, " delay_ms=%lld\n", (long long)limiter_delay_ms(l, &a));
 		} else {
 			buf_printf(out, " used=%llu\n",
-				   (unsigned long long)access->used(access->ctx, uid, key));
+				   (unsigned long long)be_quota_used(fs->host, uid, key));
 		}
 	}
 }

@@ -98,10 +98,10 @@ static int parse_line(const struct access_file *f, struct access_draft *d, struc
 	return f->parse(d, trim(line), is_removal, ret_message);
 }
 
-static int write_file(void *ctx, unsigned table, uint32_t uid, struct word text, size_t line_no,
-		      struct completion *token, struct be_why *why)
+int be_access_write(struct host *host, unsigned table, uint32_t uid, struct word text,
+		    size_t line_no, struct completion *token, struct be_why *why)
 {
-	struct access_draft d = { .host = ctx,
+	struct access_draft d = { .host = host,
 				  .uid = uid,
 				  .is_anonymous = is_anonymous_write(text) };
 	char message[SENTENCE_MAX] = "";
@@ -123,51 +123,13 @@ static int write_file(void *ctx, unsigned table, uint32_t uid, struct word text,
 	return r;
 }
 
-static void print_file(void *ctx, unsigned table, struct buf *out)
+void be_access_print(struct host *host, unsigned table, struct buf *out)
 {
 	if (files[table])
-		files[table]->print(host_access(ctx), out);
+		files[table]->print(host_access(host), out);
 }
 
-static void put_verifiers(void *ctx, bool is_complete, struct buf *out)
+void be_access_verifiers(struct host *host, bool is_complete, struct buf *out)
 {
-	access_verifiers_encode(host_access(ctx), is_complete, out);
-}
-
-static enum acl_verdict decide(void *ctx, const struct be_caller *c, const struct acl_object *on,
-			       enum acl_op op, unsigned want)
-{
-	return host_decide_caller(ctx, c, on, op, want);
-}
-
-static void explain(void *ctx, uint32_t uid, const struct acl_object *on, enum acl_op op,
-		    unsigned want, enum acl_verdict verdict, struct be_why *why)
-{
-	host_explain(ctx, uid, on, op, want, verdict, why);
-}
-
-static bool confines(void *ctx, const struct be_caller *c)
-{
-	return host_confines_caller(ctx, c);
-}
-
-static bool shows(void *ctx, const struct identity *who, const struct acl_object *on, unsigned want)
-{
-	return host_allows(ctx, who, on, ACL_DESCRIBE, want);
-}
-
-void access_fill_backend(struct host *host, struct access_backend *ret)
-{
-	*ret = (struct access_backend){
-		.ctx = host,
-		.decide = decide,
-		.explain = explain,
-		.confines = confines,
-		.shows = shows,
-		.print = print_file,
-		.verifiers = put_verifiers,
-		.write = write_file,
-		.used = quota_used,
-		.ignores_others = host_ignores_others(host),
-	};
+	access_verifiers_encode(host_access(host), is_complete, out);
 }

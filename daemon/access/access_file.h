@@ -49,6 +49,4 @@ MUST_CHECK int access_propose(const struct access_draft *d, struct completion *t
 			      struct be_why *why);
 void access_draft_fini(struct access_draft *d);
 
-void access_fill_backend(struct host *host, struct access_backend *ret);
-
 #endif

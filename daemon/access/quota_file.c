@@ -62,10 +62,8 @@ void quota_refresh(struct host *host)
 	limiter_reset(&host->limiter, quotas_at(host_access(host), 0));
 }
 
-uint64_t quota_used(void *ctx, uint32_t uid, enum quota_key key)
+uint64_t be_quota_used(struct host *host, uint32_t uid, enum quota_key key)
 {
-	const struct host *host = ctx;
-
 	switch (key) {
 	case QUOTA_CONNECTIONS:
 		return tally_get(&host->limiter.connections, uid);

@@ -11,7 +11,5 @@ extern const struct access_file quota_file;
 void quota_add_change(struct access_draft *d, const struct quota *q);
 /* Call after the metadata was loaded, and after the users or the quotas have changed. */
 void quota_refresh(struct host *host);
-/* As access_backend.used. ctx is the host. */
-uint64_t quota_used(void *ctx, uint32_t uid, enum quota_key key);
 
 #endif

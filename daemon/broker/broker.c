@@ -307,29 +307,24 @@ static int on_open(void *ctx, struct be_partition *p)
 	return r;
 }
 
-static void space(void *ctx, uint64_t *ret_total, uint64_t *ret_free)
+void be_space(struct host *host, uint64_t *ret_total, uint64_t *ret_free)
 {
-	struct broker *b = ctx;
 	struct disk_space space;
 
-	if (disk_space(b->host.disk, &space))
+	if (disk_space(host->disk, &space))
 		space = (struct disk_space){ 0 };
 	*ret_total = space.total_bytes;
 	*ret_free = space.free_bytes;
 }
 
-static int64_t now(void *ctx)
+int64_t be_now_ms(struct host *host)
 {
-	struct broker *b = ctx;
-
-	return b->host.now_ms;
+	return host->now_ms;
 }
 
-static bool is_restricted(void *ctx)
+bool be_is_restricted(struct host *host)
 {
-	struct broker *b = ctx;
-
-	return b->host.cluster && cluster_scope(b->host.cluster);
+	return host->cluster && cluster_scope(host->cluster);
 }
 
 static_assert(NODE_ACLS - NODE_USERS == ACCESS_ACLS && NODE_QUOTAS - NODE_USERS == ACCESS_QUOTAS,
@@ -337,49 +332,14 @@ static_assert(NODE_ACLS - NODE_USERS == ACCESS_ACLS && NODE_QUOTAS - NODE_USERS 
 
 void broker_backend(struct broker *b, struct backend *ret)
 {
-	*ret = (struct backend){ .ctx = b,
+	*ret = (struct backend){ .host = &b->host,
 				 .parts = b->host.parts,
 				 .streams = &b->streams,
 				 .limiter = &b->host.limiter,
 				 .memory = &b->host.memory,
 				 .timers = &b->host.timers,
-				 .now_ms = now,
-				 .is_restricted = is_restricted,
-				 .topics = &b->tables.topics,
-				 .groups = &b->tables.groups,
-				 .queues = &b->tables.queues,
-				 .producers = &b->tables.producers,
-				 .transactions = &b->tables.transactions,
-				 .schemas = &b->tables.schemas,
-				 .values = &b->tables.values,
-				 .access = &b->tables.access,
-				 .links = &b->tables.links,
-				 .cluster_control = control_write,
-				 .text = broker_text,
-				 .space = space,
 				 .node = b->host.options->node,
-				 .timeout_ms = b->host.options->config.request_timeout_ms,
-				 .remote = cluster_remote,
-				 .broker_is_live = cluster_is_live };
-	broker_health_backend(b, ret);
-	scrape_backend(ret);
-	b->tables.topics = (struct topic_backend){ .ctx = b };
-	broker_topic_changes_backend(&b->tables.topics);
-	broker_topics_backend(&b->tables.topics);
-	access_fill_backend(&b->host, &b->tables.access);
-	b->tables.groups.ctx = b;
-	b->tables.producers.ctx = b;
-	b->tables.transactions.ctx = b;
-	b->tables.schemas.ctx = b;
-	coordinator_backend(&b->tables.groups);
-	queues_backend(&b->tables.queues);
-	producers_backend(&b->tables.producers);
-	transactions_backend(&b->tables.transactions);
-	schemas_backend(&b->tables.schemas);
-	b->host.registry = &b->tables.schemas;
-	b->host.values = &b->values;
-	values_backend(&b->host, &b->tables.values);
-	mirrors_backend(b->host.mirrors, &b->tables.links);
+				 .timeout_ms = b->host.options->config.request_timeout_ms };
 }
 
 static int check_value(void *ctx, const struct be_topic *t, const void *value, size_t len,
@@ -727,7 +687,8 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 	b->busiest.sampled_us = b->host.mono_us;
 	r = counters_open(&b->counters, options->relay);
 	r = r ?: broker_health_init(b) ?: scrape_init(b);
-	b->reports = gateway_reports_new(&b->host, &b->streams, broker_text);
+	b->host.values = &b->values;
+	b->reports = gateway_reports_new(&b->host, &b->streams, be_text);
 	b->host.schemas = schemas_new(&b->host);
 	b->host.tiering = tiering_new(&b->host);
 	b->host.mirrors = mirrors_new(&b->host);

@@ -98,21 +98,14 @@ struct broker {
 	const char *socket_path; /* borrowed; NULL if there is no socket */
 	/* The check of the object store at startup. It is in flight while `done` is set. */
 	struct bucket_req bucket_check;
-	/* The tables that broker_backend() lends to the mount. */
-	struct {
-		struct topic_backend topics;
-		struct group_backend groups;
-		struct queue_backend queues;
-		struct producer_backend producers;
-		struct transaction_backend transactions;
-		struct schema_backend schemas;
-		struct value_backend values;
-		struct access_backend access;
-		struct link_backend links;
-	} tables;
 };
 
 static_assert(offsetof(struct broker, host) == 0, "see broker.host");
+
+static inline struct broker *broker_of(const struct host *host)
+{
+	return CONTAINER_OF(host, struct broker, host);
+}
 
 /*
  * Reads the metadata, makes the topics, and registers this broker (a new incarnation): `ready` is
@@ -125,7 +118,7 @@ MUST_CHECK int broker_start(struct broker *b, const struct broker_options *optio
 /* The broker is ready: takes up consumer groups, and removes what belongs to no topic. Blocking. */
 MUST_CHECK int broker_take_up(struct broker *b, char *sentence);
 void broker_fini(struct broker *b);
-/* The table that the mount is given. */
+/* The parts that the mount is given. */
 void broker_backend(struct broker *b, struct backend *ret);
 /* Handles finished requests and events of the store. 0, or -EIO: a sync failed, the process must
  * stop. */
@@ -137,14 +130,11 @@ void broker_clock(struct broker *b);
 /* Does background work, and requests a round for the next. Call it before every sleep. */
 void broker_tick(struct broker *b);
 
-/* See host_ops.note, host_ops.sweep and topic_backend.create. */
+/* See host_ops.note and host_ops.sweep. */
 void broker_note(struct broker *b, int err, uint32_t uid, const char *path, const char *sentence);
 MUST_CHECK int broker_sweep(struct broker *b);
 /* broker_topic_changes.c */
-void broker_topic_changes_backend(struct topic_backend *ret);
-MUST_CHECK int broker_topic_create(void *ctx, const char *name, const struct be_caller *c,
-				   uint32_t mode, struct completion *token, struct be_why *why);
-/* The same with a setting of its own, which may be NULL. */
+/* be_topic_create() with a setting of its own, which may be NULL. */
 MUST_CHECK int broker_topic_create_with(struct broker *b, const char *name,
 					const struct be_caller *c, uint32_t mode,
 					const struct topic_change *setting,
@@ -197,8 +187,6 @@ void broker_access_changed(struct broker *b);
 void broker_settings_text(struct broker *b, struct buf *out);
 
 /* broker_topics.c */
-/* Fills in the lookup functions of the table. Its context must be the broker. */
-void broker_topics_backend(struct topic_backend *ret);
 void broker_topics_init(struct broker *b);
 /* The topic that the metadata say is there now. */
 struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic *mt);
@@ -218,8 +206,6 @@ void broker_topic_remove(struct broker *b, struct be_topic *t);
 extern const struct host_ops broker_host_ops;
 extern const struct mount_ops broker_mount_ops;
 
-/* broker_text.c */
-int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *out);
 /* scrape.c */
 void broker_metrics(struct broker *b, struct buf *out);
 

@@ -126,9 +126,9 @@ static void on_finish(struct gathering *g)
 	health_fini(&bh->others);
 }
 
-static int gather(void *ctx, struct completion *token)
+int be_health_gather(void *host, struct completion *token)
 {
-	return gathering_wait(&((struct broker *)ctx)->health->gathering, token);
+	return gathering_wait(&broker_of(host)->health->gathering, token);
 }
 
 static bool on_response(struct gathering *g, const struct forwarded *head, const void *data,
@@ -228,9 +228,9 @@ static bool may_describe(void *ctx, const struct acl_object *on)
 	return host_allows(r->host, &r->who, on, ACL_DESCRIBE, want_for(on));
 }
 
-static int print(void *ctx, const struct be_caller *c, struct buf *out)
+int be_health_print(struct host *host, const struct be_caller *c, struct buf *out)
 {
-	struct broker *b = ctx;
+	struct broker *b = broker_of(host);
 	struct reader r = { &b->host, { .uid = c->uid, .gid = c->gid }, c->pid, false };
 	const struct health *h = b->host.cluster ? &b->health->all : refresh(b);
 
@@ -241,27 +241,19 @@ static int print(void *ctx, const struct be_caller *c, struct buf *out)
 	return buf_err(out);
 }
 
-static int gather_stats(void *ctx, struct completion *token)
+int be_stats_gather(void *host, struct completion *token)
 {
-	return gathering_wait(&((struct broker *)ctx)->health->stats.gathering, token);
+	return gathering_wait(&broker_of(host)->health->stats.gathering, token);
 }
 
-static int print_stats(void *ctx, struct buf *out)
+int be_stats_print(struct host *host, struct buf *out)
 {
-	struct broker *b = ctx;
+	struct broker *b = broker_of(host);
 	const struct buf *others = &b->health->stats.others;
 
 	broker_stats_put_own(b, out);
 	buf_put(out, others->data, others->len);
 	return buf_err(others) ?: buf_err(out);
-}
-
-void broker_health_backend(const struct broker *b, struct backend *ret)
-{
-	ret->health_gather = b->host.cluster ? gather : NULL;
-	ret->health_print = print;
-	ret->stats_gather = b->host.cluster ? gather_stats : NULL;
-	ret->stats_print = print_stats;
 }
 
 void broker_health_metrics(struct broker *b, struct buf *out)

@@ -10,7 +10,6 @@ MUST_CHECK int broker_health_init(struct broker *b);
 void broker_health_fini(struct broker *b);
 /* Scans every few seconds, so that `since` is accurate without a reader. */
 void broker_health_tick(struct broker *b);
-void broker_health_backend(const struct broker *b, struct backend *ret);
 /* Handles FORWARDED_ASK_HEALTH and FORWARDED_HEALTH. */
 void broker_health_on_message(struct broker *b, uint32_t node, const struct forwarded *head,
 			      const void *data, size_t len);

@@ -14,11 +14,6 @@
 #include "fusefs/forward/guest.h"
 #include "lib/net/net.h"
 
-static struct broker *broker_of(const struct host *host)
-{
-	return CONTAINER_OF(host, struct broker, host);
-}
-
 static int propose(struct host *host, struct metadata_cmd *cmd, struct completion *token,
 		   struct be_why *why)
 {
@@ -36,11 +31,11 @@ static int check(struct host *host, struct metadata_cmd *cmd, char ret_message[S
 	return broker_check(broker_of(host), cmd, ret_message);
 }
 
-static int topic_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			struct completion *token, struct be_why *why)
+static int topic_create(struct host *host, const char *name, const struct be_caller *c,
+			uint32_t mode, struct completion *token, struct be_why *why)
 {
-	return mirrors_check_name(((struct host *)ctx)->mirrors, name, why)
-		       ?: broker_topic_create(ctx, name, c, mode, token, why);
+	return mirrors_check_name(host->mirrors, name, why)
+		       ?: be_topic_create(host, name, c, mode, token, why);
 }
 
 static int dlq_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,
@@ -65,7 +60,7 @@ static int control(struct host *host, const struct identity *who, const char *li
 	/* The permission checks find the user's groups through the registration. */
 	caller_register(&known);
 	caller.pid = known.tid;
-	r = control_write(broker_of(host), &caller, line, strlen(line), token, why);
+	r = be_cluster_control(host, &caller, line, strlen(line), token, why);
 	caller_fini(&known);
 	if (r && r != -EINPROGRESS)
 		broker_note(broker_of(host), r, who->uid, "cluster/control", why->text);

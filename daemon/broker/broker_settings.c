@@ -20,7 +20,6 @@ void broker_settings_refresh(struct broker *b)
 	shared_settings_apply(&b->host, true, &c);
 	b->host.config = c;
 	config_topic_defaults(&c, &b->host.topic_defaults);
-	b->tables.access.ignores_others = host_ignores_others(&b->host);
 	store_set_cleaning(b->host.store, c.clean_check_ms, (uint64_t)c.clean_map_bytes);
 }
 

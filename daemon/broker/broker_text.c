@@ -230,9 +230,9 @@ static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
 		buf_put_str(out, "sync=true\n");
 }
 
-int broker_text(void *ctx, enum be_text what, struct be_topic *t, struct buf *out)
+int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf *out)
 {
-	struct broker *b = ctx;
+	struct broker *b = broker_of(host);
 	struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_topic *mt;
 	int r = 0;

@@ -30,10 +30,10 @@ int broker_topic_create_with(struct broker *b, const char *name, const struct be
 	return r ? r : broker_propose(b, &cmd, token, why);
 }
 
-int broker_topic_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			struct completion *token, struct be_why *why)
+int be_topic_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,
+		    struct completion *token, struct be_why *why)
 {
-	return broker_topic_create_with(ctx, name, c, mode, NULL, token, why);
+	return broker_topic_create_with(broker_of(host), name, c, mode, NULL, token, why);
 }
 
 static int refuse_internal(struct be_why *why)
@@ -43,17 +43,17 @@ static int refuse_internal(struct be_why *why)
 	return -EPERM;
 }
 
-static int topic_delete(void *ctx, struct be_topic *t, const struct be_caller *c,
-			struct completion *token, struct be_why *why)
+int be_topic_delete(struct host *host, struct be_topic *t, const struct be_caller *c,
+		    struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_DELETE, .actor = metadata_actor_of(c->uid) };
 
 	if (t->internal)
 		return refuse_internal(why);
-	if (host_check_caller(ctx, c, ACL_OBJECT(ACL_TOPIC, t), ACL_DELETE, MAY_OWN, why))
+	if (host_check_caller(host, c, ACL_OBJECT(ACL_TOPIC, t), ACL_DELETE, MAY_OWN, why))
 		return -EACCES;
 	memcpy(cmd.topic_id, t->id, 16);
-	return broker_propose(ctx, &cmd, token, why);
+	return broker_propose(broker_of(host), &cmd, token, why);
 }
 
 /* As in Kafka, adding partitions is not a change of settings. */
@@ -64,11 +64,10 @@ static enum acl_op topic_change_op(const struct topic_change *change, uint32_t p
 		       : ACL_ALTER_CONFIGS;
 }
 
-static int topic_set_config(void *ctx, struct be_topic *t, const struct be_caller *c,
-			    const char *text, size_t len, struct completion *token,
-			    struct be_why *why)
+int be_topic_config(struct host *host, struct be_topic *t, const struct be_caller *c,
+		    const char *text, size_t len, struct completion *token, struct be_why *why)
 {
-	struct broker *b = ctx;
+	struct broker *b = broker_of(host);
 	struct metadata_cmd cmd = { .kind = METADATA_CONFIG, .actor = metadata_actor_of(c->uid) };
 	const struct metadata_topic *mt =
 		metadata_find_topic_id(metalog_state(b->host.meta), t->id);
@@ -85,7 +84,7 @@ static int topic_set_config(void *ctx, struct be_topic *t, const struct be_calle
 		return r;
 	}
 	for (unsigned i = 0; !r && i < cmd.change_cnt; i++)
-		r = host_check_caller(ctx, c, ACL_OBJECT(ACL_TOPIC, t),
+		r = host_check_caller(host, c, ACL_OBJECT(ACL_TOPIC, t),
 				      topic_change_op(&cmd.changes[i], t->part_cnt), MAY_OWN, why);
 	if (r || !cmd.change_cnt)
 		return r;
@@ -94,11 +93,11 @@ static int topic_set_config(void *ctx, struct be_topic *t, const struct be_calle
 		topic_config_keep_inherited(&effective, cmd.changes, cmd.change_cnt);
 	}
 	memcpy(cmd.topic_id, t->id, 16);
-	return host_check_schema(ctx, c, &cmd, why) ?: broker_propose(b, &cmd, token, why);
+	return host_check_schema(host, c, &cmd, why) ?: broker_propose(b, &cmd, token, why);
 }
 
-static int topic_set_perm(void *ctx, struct be_topic *t, const struct be_caller *c,
-			  const struct be_perm *perm, struct completion *token, struct be_why *why)
+int be_topic_perm(struct host *host, struct be_topic *t, const struct be_caller *c,
+		  const struct be_perm *perm, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_PERMS,
 				    .actor = metadata_actor_of(c->uid),
@@ -113,13 +112,5 @@ static int topic_set_perm(void *ctx, struct be_topic *t, const struct be_caller 
 		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
 			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
 	memcpy(cmd.topic_id, t->id, 16);
-	return broker_propose(ctx, &cmd, token, why);
-}
-
-void broker_topic_changes_backend(struct topic_backend *ret)
-{
-	ret->create = broker_topic_create;
-	ret->delete = topic_delete;
-	ret->config = topic_set_config;
-	ret->perm = topic_set_perm;
+	return broker_propose(broker_of(host), &cmd, token, why);
 }

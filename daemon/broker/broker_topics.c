@@ -326,47 +326,12 @@ void broker_topics_init(struct broker *b)
 		serials_settle(&b->host.topics);
 }
 
-static struct be_topic *find(void *ctx, const char *name)
+bool be_requires_append(struct host *host)
 {
-	return host_topic_find(ctx, name);
-}
-
-static struct be_topic *by_serial(void *ctx, uint64_t serial)
-{
-	return host_topic_by_serial(ctx, serial);
-}
-
-static struct be_topic *next(void *ctx, const char *after)
-{
-	return host_topic_next(ctx, after);
-}
-
-static void unref(void *ctx, struct be_topic *t)
-{
-	host_topic_unref(ctx, t);
-}
-
-static bool requires_append(void *ctx)
-{
-	const struct host *host = ctx;
-
 	return metadata_version(metalog_state(host->meta)) >= SINCE_APPEND_ONLY;
 }
 
-static bool has_deleted_errno(void *ctx)
+bool be_has_deleted_errno(struct host *host)
 {
-	const struct host *host = ctx;
-
 	return metadata_version(metalog_state(host->meta)) >= SINCE_DELETED_ERRNO;
-}
-
-void broker_topics_backend(struct topic_backend *ret)
-{
-	ret->find = find;
-	ret->by_serial = by_serial;
-	ret->next = next;
-	ret->unref = unref;
-	ret->requires_append = requires_append;
-	ret->has_deleted_errno = has_deleted_errno;
-	trash_backend(ret);
 }

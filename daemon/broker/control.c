@@ -1,7 +1,7 @@
 /*
  * Parses and executes writes to cluster/control. Each row of `commands` has a function that
- * validates one line and records its effect in struct control. control_write() applies the effects
- * only after every line of the write has passed.
+ * validates one line and records its effect in struct control. be_cluster_control() applies the
+ * effects only after every line of the write has passed.
  */
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
@@ -669,19 +669,21 @@ static int start_repair(struct control *c, struct completion *token)
 	return tiering_repair(c->b->host.tiering, token, c->why);
 }
 
-int control_write(void *ctx, const struct be_caller *caller, const char *text, size_t len,
-		  struct completion *token, struct be_why *why)
+int be_cluster_control(struct host *host, const struct be_caller *caller, const char *text,
+		       size_t len, struct completion *token, struct be_why *why)
 {
 	const struct word lines = word_skip_bom((struct word){ text, len });
-	struct control c = { .b = ctx, .caller = caller, .why = why, .job.uid = caller->uid };
+	struct control c = {
+		.b = broker_of(host), .caller = caller, .why = why, .job.uid = caller->uid
+	};
 	int err;
 
 	if (be_is_unique(text, len))
-		return host_propose_unique(ctx, token, why);
+		return host_propose_unique(host, token, why);
 	if (trash_is_command(lines))
 		return trash_control(&c.b->trash, caller, lines, token, why);
 	if (control_is_create(lines.text, lines.len))
-		return control_create(ctx, caller, lines.text, lines.len, token, why);
+		return control_create(c.b, caller, lines.text, lines.len, token, why);
 	buf_init(&c.job.assigns);
 	err = do_lines(&c, lines.text, lines.len);
 	if (!err && c.settings.override_mask)

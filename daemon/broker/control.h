@@ -6,10 +6,6 @@
 
 #include "daemon/broker/broker.h"
 
-/* Implements backend.cluster_control. Either all lines of a write are executed or none is. */
-MUST_CHECK int control_write(void *ctx, const struct be_caller *c, const char *text, size_t len,
-			     struct completion *token, struct be_why *why);
-
 /* control_create.c: recognizes and executes a write of `create TOPIC [NAME=VALUE]...`. */
 bool control_is_create(const char *text, size_t len);
 MUST_CHECK int control_create(struct broker *b, const struct be_caller *c, const char *text,

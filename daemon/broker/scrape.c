@@ -225,14 +225,14 @@ void broker_metrics(struct broker *b, struct buf *out)
 		reset(s);
 }
 
-static bool is_sliced(void *broker)
+bool be_metrics_are_sliced(struct host *host)
 {
-	return ((const struct broker *)broker)->host.topics.cnt > IMMEDIATE_TOPICS;
+	return host->topics.cnt > IMMEDIATE_TOPICS;
 }
 
-static int prepare(void *broker, struct completion *token)
+int be_metrics_prepare(void *host, struct completion *token)
 {
-	struct scrape *s = ((struct broker *)broker)->scrape;
+	struct scrape *s = broker_of(host)->scrape;
 
 	if (buf_reserve(&s->next_readers, sizeof(uint64_t))) {
 		s->next_readers.err = 0;
@@ -241,12 +241,6 @@ static int prepare(void *broker, struct completion *token)
 	buf_put_le64(&s->next_readers, completion_id(token));
 	timer_arm(&s->broker->host.timers, &s->timer, 0);
 	return -EINPROGRESS;
-}
-
-void scrape_backend(struct backend *ret)
-{
-	ret->metrics_are_sliced = is_sliced;
-	ret->metrics_prepare = prepare;
 }
 
 int scrape_init(struct broker *b)

@@ -7,7 +7,6 @@
 /* Fails with -ENOMEM. */
 MUST_CHECK int scrape_init(struct broker *b);
 void scrape_fini(struct broker *b);
-void scrape_backend(struct backend *ret);
 
 /* metrics.c: appends one section of the metrics that are not per topic. A section visits all
  * partitions at most a few times. Returns false after the last one. */

@@ -62,13 +62,9 @@ void cluster_on_elected(struct cluster *c, struct be_topic *t, uint32_t partitio
 void cluster_on_session_ended(struct cluster *c);
 /* Sets the events that send messages to other brokers. Their context is the host. */
 void cluster_part_events(struct part_events *events);
-/* Sends a forwarded request, such as one for a consumer group, or its response. */
-void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, const void *data,
-		    size_t len);
 /* Sends a forwarded Kafka request or its response, unless the peer is too old for its kind. */
 void cluster_forward(struct host *host, uint32_t node, const struct forwarded *head,
 		     const void *data, size_t len);
-bool cluster_is_live(void *ctx, uint32_t node);
 /* Whether a broker has been unreachable for request.timeout.ms, or is unreachable while there is no
  * quorum to replace it. */
 bool cluster_is_lost(const struct host *host, uint32_t node);

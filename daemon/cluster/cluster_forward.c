@@ -22,10 +22,10 @@ void cluster_on_remote(struct cluster *c, uint32_t node, const struct id_scope *
 		remote_on_answer(fs, node, head, data, len);
 }
 
-void cluster_remote(void *ctx, uint32_t node, const struct remote_head *head, const void *data,
-		    size_t len)
+void cluster_remote(struct host *host, uint32_t node, const struct remote_head *head,
+		    const void *data, size_t len)
 {
-	struct cluster *c = ((struct host *)ctx)->cluster;
+	struct cluster *c = host->cluster;
 
 	/* The coordinator's own mount may have files that were opened before it took that role. */
 	if (node == c->self.node) {
@@ -49,9 +49,8 @@ void cluster_forward(struct host *host, uint32_t node, const struct forwarded *h
 	cluster_send_with(c, node, data, len);
 }
 
-bool cluster_is_live(void *ctx, uint32_t node)
+bool cluster_is_live(struct host *host, uint32_t node)
 {
-	struct host *host = ctx;
 	const struct metadata_broker *m = metadata_find_broker(metalog_state(host->meta), node);
 
 	/* A disconnected mount is removed from the peers after the session timeout. */

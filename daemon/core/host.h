@@ -7,7 +7,8 @@
 #define TOPICFS_DAEMON_HOST_H
 
 #include "daemon/config/options.h"
-#include "daemon/core/backend/backend.h"
+#include "daemon/core/backend/backend_access.h"
+#include "daemon/core/backend/backend_topics.h"
 #include "daemon/core/callers/session_process.h"
 #include "daemon/core/quarantine.h"
 #include "lib/base/acl.h"
@@ -28,7 +29,6 @@ struct cluster;
 struct coordinator;
 struct forwarded;
 struct fs;
-struct host;
 struct kafka_front;
 struct mirrors;
 struct producer_shards;
@@ -65,9 +65,9 @@ struct host_ops {
 	/* Like `propose`, but it only changes a metadata_copy(), and does so at once. */
 	int (*rehearse)(struct host *host, struct metadata *copy, struct metadata_cmd *cmd,
 			struct be_why *why);
-	/* Like topic_backend.create, for a topic that is created automatically. ctx is the host. */
-	int (*topic_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			    struct completion *token, struct be_why *why);
+	/* Like be_topic_create(), for a topic that is created automatically. */
+	int (*topic_create)(struct host *host, const char *name, const struct be_caller *c,
+			    uint32_t mode, struct completion *token, struct be_why *why);
 	/* The same for a dead-letter topic, which gets retention.ms=-1. */
 	int (*dlq_create)(struct host *host, const char *name, const struct be_caller *c,
 			  uint32_t mode, struct be_why *why);
@@ -119,10 +119,10 @@ struct mount_ops {
 	void (*on_group_deleted)(struct host *host, struct be_group *g);
 	/* The host name of a node that has files open here, or "". The node 0 is this process. */
 	void (*host_name)(const struct host *host, uint32_t node, char ret[GUEST_HOST_LEN]);
-	/* See backend.broker_is_live and backend.remote. */
-	bool (*is_live)(void *host, uint32_t node);
-	void (*send)(void *host, uint32_t node, const struct remote_head *head, const void *data,
-		     size_t len);
+	/* See cluster_is_live() and cluster_remote(). */
+	bool (*is_live)(struct host *host, uint32_t node);
+	void (*send)(struct host *host, uint32_t node, const struct remote_head *head,
+		     const void *data, size_t len);
 };
 
 /* The broker sets every pointer, and frees what it has created. */
@@ -148,7 +148,6 @@ struct host {
 	struct txn_shards *transactions;
 	struct tiering *tiering;
 	struct schemas *schemas;
-	const struct schema_backend *registry;
 	struct values *values;
 	struct mirrors *mirrors;
 	struct kafka_front *front;
@@ -216,26 +215,15 @@ MUST_CHECK int host_propose_unique(struct host *host, struct completion *token, 
 /* host_access.c: permissions, as acls_decide() describes them. `want` has the MAY_* bits that the
  * user needs if no rule applies. */
 const struct access *host_access(const struct host *host);
-/* Whether allow.everyone.if.no.acl.found is false. */
-bool host_ignores_others(const struct host *host);
 /* Whether Kafka's listings have only the topics that the user may describe. */
 bool host_hides_topics(const struct host *host, const struct identity *who);
 /* Whether the user is a login under `logins private`. The mode bits for others grant such a user
  * nothing, and it sees only the objects that it may describe. */
 bool host_confines(const struct host *host, const struct identity *who);
-bool host_confines_caller(const struct host *host, const struct be_caller *c);
 enum acl_verdict host_decide(const struct host *host, const struct identity *who,
 			     const struct acl_object *on, enum acl_op op, unsigned want);
-bool host_allows(const struct host *host, const struct identity *who, const struct acl_object *on,
-		 enum acl_op op, unsigned want);
-/* The same for a caller whose groups have not been looked up. */
-enum acl_verdict host_decide_caller(const struct host *host, const struct be_caller *c,
-				    const struct acl_object *on, enum acl_op op, unsigned want);
-/* Writes a message that names the user, the operation, the resource and the reason of a denial. */
-void host_explain(const struct host *host, uint32_t uid, const struct acl_object *on,
-		  enum acl_op op, unsigned want, enum acl_verdict verdict, struct be_why *why);
-/* These fail with -EACCES and that message. The last one also adds it to `errors`, because the
- * request of a Kafka client does not pass through the mount. */
+/* These fail with -EACCES and the message of host_explain(). The last one also adds it to `errors`,
+ * because the request of a Kafka client does not pass through the mount. */
 MUST_CHECK int host_check(const struct host *host, const struct identity *who,
 			  const struct acl_object *on, enum acl_op op, unsigned want,
 			  struct be_why *why);
@@ -308,10 +296,5 @@ struct be_topic *host_stored_topic(struct host *host, const uint8_t id[16]);
 void host_topic_renumber(struct host *host, struct be_topic *t);
 /* The serial of a topic or group, which is the same after a restart. */
 uint64_t host_serial_add(struct serials *s, const uint8_t id[16], uint64_t life, void *what);
-struct be_topic *host_topic_find(struct host *host, const char *name);
-struct be_topic *host_topic_by_serial(struct host *host, uint64_t serial);
-/* The first topic whose name sorts after `after`. */
-struct be_topic *host_topic_next(struct host *host, const char *after);
-void host_topic_unref(struct host *host, struct be_topic *t);
 
 #endif

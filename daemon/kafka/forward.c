@@ -170,7 +170,7 @@ static struct destination destination_of(const struct request *r, uint32_t tag)
 	}
 	if (t)
 		to.epoch = part_leader_epoch(t->parts[forward_shard(tag)]);
-	to.node = host->groups ? coordinator_node(host, forward_shard(tag), true) : 0;
+	to.node = host->groups ? be_group_node(host, forward_shard(tag), true) : 0;
 	to.is_local = !forward_is_current(host, tag) || !get_moment(host, tag, &now);
 	return to;
 }

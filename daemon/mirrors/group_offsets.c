@@ -136,7 +136,7 @@ void group_request_send(struct link *l, struct group_request *q)
 
 	end_wait(q, buf_err(&q->rows) ?: -EAGAIN, word_of("its coordinator does not respond"));
 	if (host->cluster)
-		node = host->groups ? coordinator_node(host, shard, true) : 0;
+		node = host->groups ? be_group_node(host, shard, true) : 0;
 	if (q->err != -EAGAIN || (host->cluster && !node))
 		return;
 	if (node == host->options->node) {

@@ -13,19 +13,19 @@ static bool describe(const struct metadata_link *ml, struct be_link *ret)
 	return ml;
 }
 
-static bool find(void *ctx, const char *name, struct be_link *ret)
+bool be_link_find(struct host *host, const char *name, struct be_link *ret)
 {
-	return describe(metadata_find_link(mirrors_metadata(ctx), name), ret);
+	return describe(metadata_find_link(mirrors_metadata(host->mirrors), name), ret);
 }
 
-static bool by_serial(void *ctx, uint64_t serial, struct be_link *ret)
+bool be_link_by_serial(struct host *host, uint64_t serial, struct be_link *ret)
 {
-	return describe(metadata_find_link_serial(mirrors_metadata(ctx), serial), ret);
+	return describe(metadata_find_link_serial(mirrors_metadata(host->mirrors), serial), ret);
 }
 
-static bool at(void *ctx, uint32_t idx, struct be_link *ret)
+bool be_link_at(struct host *host, uint32_t idx, struct be_link *ret)
 {
-	return describe(metadata_link_at(mirrors_metadata(ctx), idx), ret);
+	return describe(metadata_link_at(mirrors_metadata(host->mirrors), idx), ret);
 }
 
 static int reject_removed(struct be_why *why)
@@ -34,8 +34,8 @@ static int reject_removed(struct be_why *why)
 	return -ESTALE;
 }
 
-static int create(void *ctx, const char *name, const struct be_caller *c, struct completion *token,
-		  struct be_why *why)
+int be_link_create(struct host *host, const char *name, const struct be_caller *c,
+		   struct completion *token, struct be_why *why)
 {
 	const struct link_change change = { .action = LINK_CREATE };
 	struct metadata_link ml = { 0 };
@@ -46,15 +46,16 @@ static int create(void *ctx, const char *name, const struct be_caller *c, struct
 		return -ENAMETOOLONG;
 	}
 	snprintf(ml.name, sizeof(ml.name), "%s", name);
-	return link_propose(((struct mirrors *)ctx)->host, &ml, &change, c, token, why);
+	return link_propose(host, &ml, &change, c, token, why);
 }
 
-static int remove_link(void *ctx, uint64_t serial, const struct be_caller *c,
-		       struct completion *token, struct be_why *why)
+int be_link_remove(struct host *host, uint64_t serial, const struct be_caller *c,
+		   struct completion *token, struct be_why *why)
 {
-	const struct metadata_link *ml = metadata_find_link_serial(mirrors_metadata(ctx), serial);
+	const struct metadata_link *ml =
+		metadata_find_link_serial(mirrors_metadata(host->mirrors), serial);
 	const struct link_change change = { .action = LINK_DELETE };
-	struct mirrors *all = ctx;
+	struct mirrors *all = host->mirrors;
 	struct link_request *q;
 	int r;
 
@@ -144,16 +145,18 @@ static int configure(struct mirrors *all, const struct metadata_link *ml, const 
 	return r;
 }
 
-static int write_file(void *ctx, uint64_t serial, enum be_link_file file, const struct be_caller *c,
-		      struct word text, struct completion *token, struct be_why *why)
+int be_link_write(struct host *host, uint64_t serial, enum be_link_file file,
+		  const struct be_caller *c, struct word text, struct completion *token,
+		  struct be_why *why)
 {
-	const struct metadata_link *ml = metadata_find_link_serial(mirrors_metadata(ctx), serial);
+	const struct metadata_link *ml =
+		metadata_find_link_serial(mirrors_metadata(host->mirrors), serial);
 
 	PRE(file == BE_LINK_CONFIG || file == BE_LINK_CONTROL);
 	if (!ml)
 		return reject_removed(why);
-	return file == BE_LINK_CONFIG ? configure(ctx, ml, c, text, token, why)
-				      : link_control(ctx, ml, c, text, token, why);
+	return file == BE_LINK_CONFIG ? configure(host->mirrors, ml, c, text, token, why)
+				      : link_control(host->mirrors, ml, c, text, token, why);
 }
 
 static void put_config(const struct metadata_link *ml, struct buf *out)
@@ -168,10 +171,10 @@ static void put_config(const struct metadata_link *ml, struct buf *out)
 		link_settings_print(&s, true, out);
 }
 
-static int read_file(void *ctx, uint64_t serial, enum be_link_file file, struct buf *out,
-		     struct completion *token, struct be_why *why)
+int be_link_read(struct host *host, uint64_t serial, enum be_link_file file, struct buf *out,
+		 struct completion *token, struct be_why *why)
 {
-	struct mirrors *all = ctx;
+	struct mirrors *all = host->mirrors;
 	const struct metadata_link *ml = metadata_find_link_serial(mirrors_metadata(all), serial);
 	struct link_request *q;
 
@@ -191,16 +194,4 @@ static int read_file(void *ctx, uint64_t serial, enum be_link_file file, struct 
 	survey_start(all, &q->survey, serial, file == BE_LINK_STATUS ? SURVEY_ROWS : SURVEY_REPORT);
 	host_wake(all->host);
 	return -EINPROGRESS;
-}
-
-void mirrors_backend(struct mirrors *all, struct link_backend *ret)
-{
-	*ret = (struct link_backend){ .ctx = all,
-				      .find = find,
-				      .by_serial = by_serial,
-				      .at = at,
-				      .create = create,
-				      .remove = remove_link,
-				      .write = write_file,
-				      .read = read_file };
 }

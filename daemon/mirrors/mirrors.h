@@ -63,7 +63,6 @@ void mirrors_list_certs(const struct mirrors *all,
 			void (*visit)(void *ctx, const char *link, const struct cert_list *list),
 			void *ctx);
 
-void mirrors_backend(struct mirrors *all, struct link_backend *ret);
 void mirrors_metrics(struct mirrors *all, struct buf *out);
 struct health;
 void mirrors_health(struct mirrors *all, struct health *h);

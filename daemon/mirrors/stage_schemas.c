@@ -111,11 +111,6 @@ static struct subject *current_subject(const struct importing *s)
 	return subject;
 }
 
-static const struct schema_backend *registry_of(const struct run *r)
-{
-	return run_host(r)->registry;
-}
-
 static const struct metadata *metadata_of(const struct run *r)
 {
 	const struct importing *s = r->state;
@@ -126,12 +121,12 @@ static const struct metadata *metadata_of(const struct run *r)
 /* Returns like run_await(). */
 static int propose(struct run *r, struct metadata_cmd *cmd, const char *subject)
 {
-	const struct schema_backend *be = registry_of(r);
 	const struct importing *s = r->state;
 	struct be_why why = { 0 };
 
 	snprintf(cmd->name, sizeof(cmd->name), "%s", subject);
-	return s->rehearsal ? run_await(r, be->rehearse(be->ctx, s->rehearsal, cmd, &why), &why)
+	return s->rehearsal ? run_await(r, be_schema_rehearse(run_host(r), s->rehearsal, cmd, &why),
+					&why)
 			    : run_propose(r, cmd);
 }
 
@@ -295,7 +290,6 @@ static const struct metadata_schema *find_id(const struct metadata *md, uint32_t
 static int compare(struct run *r, const struct metadata_schema *local,
 		   const struct be_schema_text *sent)
 {
-	const struct schema_backend *be = registry_of(r);
 	struct completion *token = run_token(r);
 	struct importing *s = r->state;
 	struct be_why why = { 0 };
@@ -304,7 +298,7 @@ static int compare(struct run *r, const struct metadata_schema *local,
 	if (local->id != sent->id)
 		return run_fail(r, -EEXIST, "version %u has ID %u here, and %u on the source",
 				sent->version, local->id, sent->id);
-	err = token ? be->schema_reconcile(be->ctx, sent, local, token, &why) : -ENOMEM;
+	err = token ? be_schema_reconcile(run_host(r), sent, local, token, &why) : -ENOMEM;
 	s->attempt_cnt += err == -EINPROGRESS;
 	if (!err || err == -EAGAIN)
 		return err ? -EINPROGRESS : 0;
@@ -345,7 +339,6 @@ static void follow_deletion(struct importing *s, uint32_t version, bool is_live)
 /* Returns 0 once the version is here, -EINPROGRESS to be called again, or -EAGAIN for later. */
 static int import_version(struct run *r, const struct be_schema_text *sent)
 {
-	const struct schema_backend *be = registry_of(r);
 	struct importing *s = r->state;
 	struct completion *token = run_token(r);
 	struct be_why why = { 0 };
@@ -368,7 +361,7 @@ static int import_version(struct run *r, const struct be_schema_text *sent)
 	if (!metadata_find_subject(metadata_of(r), sent->subject))
 		return create_subject(r, sent->subject);
 	s->has_progress = true;
-	return run_await(r, token ? be->schema_put(be->ctx, sent, token, &why) : -ENOMEM, &why)
+	return run_await(r, token ? be_schema_put(run_host(r), sent, token, &why) : -ENOMEM, &why)
 		       ?: -EINPROGRESS;
 }
 

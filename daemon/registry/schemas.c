@@ -127,19 +127,19 @@ static bool put_subject(const struct metadata_subject *s, struct be_subject *ret
 	return s;
 }
 
-static bool subject_find(void *ctx, const char *name, struct be_subject *ret)
+bool be_subject_find(struct host *host, const char *name, struct be_subject *ret)
 {
-	return put_subject(metadata_find_subject(schemas_state(ctx), name), ret);
+	return put_subject(metadata_find_subject(schemas_state(host), name), ret);
 }
 
-static bool subject_by_serial(void *ctx, uint64_t serial, struct be_subject *ret)
+bool be_subject_by_serial(struct host *host, uint64_t serial, struct be_subject *ret)
 {
-	return put_subject(metadata_find_subject_serial(schemas_state(ctx), serial), ret);
+	return put_subject(metadata_find_subject_serial(schemas_state(host), serial), ret);
 }
 
-static bool subject_at(void *ctx, uint32_t idx, struct be_subject *ret)
+bool be_subject_at(struct host *host, uint32_t idx, struct be_subject *ret)
 {
-	return put_subject(metadata_subject_at(schemas_state(ctx), idx), ret);
+	return put_subject(metadata_subject_at(schemas_state(host), idx), ret);
 }
 
 static struct be_schema schema_of(const struct metadata_schema *m)
@@ -151,9 +151,9 @@ static struct be_schema schema_of(const struct metadata_schema *m)
 				   .created_ms = m->created_ms };
 }
 
-static bool schema_from(void *ctx, const char *subject, uint32_t version, struct be_schema *ret)
+bool be_schema_from(struct host *host, const char *subject, uint32_t version, struct be_schema *ret)
 {
-	const struct metadata_subject *s = metadata_find_subject(schemas_state(ctx), subject);
+	const struct metadata_subject *s = metadata_find_subject(schemas_state(host), subject);
 	const struct metadata_schema *m = s ? metadata_schema_from(s, version) : NULL;
 
 	if (m)
@@ -161,10 +161,10 @@ static bool schema_from(void *ctx, const char *subject, uint32_t version, struct
 	return m;
 }
 
-static bool deleted_from(void *ctx, uint64_t serial, struct be_subject *ret_subject,
-			 struct be_schema *ret)
+bool be_schema_deleted_from(struct host *host, uint64_t serial, struct be_subject *ret_subject,
+			    struct be_schema *ret)
 {
-	const struct metadata_deleted *d = metadata_deleted_from(schemas_state(ctx), serial);
+	const struct metadata_deleted *d = metadata_deleted_from(schemas_state(host), serial);
 
 	if (!d)
 		return false;
@@ -203,11 +203,11 @@ void schemas_text(struct host *host, struct buf *out)
 		schemas_put_line(w.subject, m, 0, out);
 }
 
-static int deleted_text(void *ctx, struct buf *out)
+int be_schema_deleted_text(struct host *host, struct buf *out)
 {
 	const struct metadata_deleted *d;
 
-	for (uint64_t serial = 0; (d = metadata_deleted_from(schemas_state(ctx), serial));
+	for (uint64_t serial = 0; (d = metadata_deleted_from(schemas_state(host), serial));
 	     serial = d->serial + 1)
 		schemas_put_line(d->subject, d->schema, d->serial, out);
 	return buf_err(out);
@@ -240,8 +240,8 @@ static int print_contract(const struct metadata_schema *m, struct buf *out)
 	return buf_err(out);
 }
 
-static int schema_print(void *ctx, const struct be_schema *schema, enum be_schema_view view,
-			struct buf *out)
+int be_schema_print(struct host *host, const struct be_schema *schema, enum be_schema_view view,
+		    struct buf *out)
 {
 	const struct metadata_schema *m = schema->stored;
 	struct metadata_reference ref;
@@ -250,7 +250,7 @@ static int schema_print(void *ctx, const struct be_schema *schema, enum be_schem
 	if (view == BE_SCHEMA_CONTRACT)
 		return m->contract_len ? print_contract(m, out) : 0;
 	if (view != BE_SCHEMA_REFERENCES)
-		return print_text(ctx, m, view == BE_SCHEMA_DESCRIPTOR, out);
+		return print_text(host, m, view == BE_SCHEMA_DESCRIPTOR, out);
 	cur_init(&c, m->references, m->references_len);
 	while (metadata_next_reference(&c, &ref))
 		buf_printf(out, "reference subject=%s version=%u name=%s\n", ref.subject,
@@ -265,8 +265,8 @@ static void put_name(struct metadata_cmd *cmd, const char *name)
 	snprintf(cmd->name, sizeof(cmd->name), "%s", name);
 }
 
-static int subject_create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			  struct completion *token, struct be_why *why)
+int be_subject_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,
+		      struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_CREATE,
 				    .actor = metadata_actor_of(c->uid),
@@ -278,21 +278,21 @@ static int subject_create(void *ctx, const char *name, const struct be_caller *c
 		return schemas_reject(why, -ENAMETOOLONG,
 				      "a subject name must be at most 249 characters long");
 	put_name(&cmd, name);
-	return host_propose(ctx, &cmd, token, why);
+	return host_propose(host, &cmd, token, why);
 }
 
-static int subject_delete(void *ctx, uint32_t uid, const char *name, struct completion *token,
-			  struct be_why *why)
+int be_subject_delete(struct host *host, uint32_t uid, const char *name, struct completion *token,
+		      struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_DELETE,
 				    .actor = metadata_actor_of(uid) };
 
 	put_name(&cmd, name);
-	return host_propose(ctx, &cmd, token, why);
+	return host_propose(host, &cmd, token, why);
 }
 
-static int subject_perm(void *ctx, uint32_t uid, const char *name, const struct be_perm *perm,
-			struct completion *token, struct be_why *why)
+int be_subject_perm(struct host *host, uint32_t uid, const char *name, const struct be_perm *perm,
+		    struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_PERMS,
 				    .actor = metadata_actor_of(uid),
@@ -304,11 +304,11 @@ static int subject_perm(void *ctx, uint32_t uid, const char *name, const struct 
 		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
 			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
 	put_name(&cmd, name);
-	return host_propose(ctx, &cmd, token, why);
+	return host_propose(host, &cmd, token, why);
 }
 
-static int schema_delete(void *ctx, uint32_t uid, const char *name, uint32_t version,
-			 bool is_permanent, struct completion *token, struct be_why *why)
+int be_schema_delete(struct host *host, uint32_t uid, const char *name, uint32_t version,
+		     bool is_permanent, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = is_permanent ? METADATA_SCHEMA_DELETE
 							 : METADATA_SCHEMA_SOFT_DELETE,
@@ -316,40 +316,22 @@ static int schema_delete(void *ctx, uint32_t uid, const char *name, uint32_t ver
 				    .schema_version = version };
 
 	put_name(&cmd, name);
-	return host_propose(ctx, &cmd, token, why);
+	return host_propose(host, &cmd, token, why);
 }
 
-static int schema_purge(void *ctx, uint32_t uid, const char *name, uint64_t serial,
-			struct completion *token, struct be_why *why)
+int be_schema_purge(struct host *host, uint32_t uid, const char *name, uint64_t serial,
+		    struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_SCHEMA_PURGE,
 				    .actor = metadata_actor_of(uid),
 				    .deleted_serial = serial };
 
 	put_name(&cmd, name);
-	return host_propose(ctx, &cmd, token, why);
+	return host_propose(host, &cmd, token, why);
 }
 
-static int rehearse(void *ctx, struct metadata *copy, struct metadata_cmd *cmd, struct be_why *why)
+int be_schema_rehearse(struct host *host, struct metadata *copy, struct metadata_cmd *cmd,
+		       struct be_why *why)
 {
-	return ((struct host *)ctx)->ops->rehearse(ctx, copy, cmd, why);
-}
-
-void schemas_backend(struct schema_backend *ret)
-{
-	ret->subject_find = subject_find;
-	ret->subject_by_serial = subject_by_serial;
-	ret->subject_at = subject_at;
-	ret->subject_create = subject_create;
-	ret->subject_delete = subject_delete;
-	ret->subject_perm = subject_perm;
-	ret->schema_from = schema_from;
-	ret->schema_print = schema_print;
-	ret->schema_delete = schema_delete;
-	ret->schema_deleted_from = deleted_from;
-	ret->deleted_text = deleted_text;
-	ret->schema_purge = schema_purge;
-	ret->rehearse = rehearse;
-	schemas_config_backend(ret);
-	schemas_register_backend(ret);
+	return host->ops->rehearse(host, copy, cmd, why);
 }

@@ -17,8 +17,6 @@ struct schemas;
 struct schemas *schemas_new(struct host *host);
 /* Accepts NULL. */
 void schemas_free(struct schemas *s);
-/* Fills in the backend table for the mount. Its ctx is the host. */
-void schemas_backend(struct schema_backend *ret);
 /* Implements part_events.check: validates a value against the topic's schema. */
 MUST_CHECK int schemas_check(struct schemas *s, const struct be_topic *t, const void *value,
 			     size_t len, struct be_why *why);

@@ -25,9 +25,9 @@ static const struct setting settings[] = {
 	{ .name = "force", .type = SETTING_CHOICE, .choices = setting_booleans },
 };
 
-static int subject_text(void *ctx, const char *subject, struct buf *out)
+int be_subject_text(struct host *host, const char *subject, struct buf *out)
 {
-	const struct metadata *md = schemas_state(ctx);
+	const struct metadata *md = schemas_state(host);
 	const struct metadata_subject *s = metadata_find_subject(md, subject);
 	struct subject_config c = s ? s->config : *metadata_registry_config(md);
 	size_t start = out->len;
@@ -97,10 +97,10 @@ static int check_removable(const struct metadata *md, const struct metadata_subj
 	return metadata_check_writable(md, s, message);
 }
 
-static int subject_config(void *ctx, uint32_t uid, const char *name, const char *text, size_t len,
-			  struct completion *token, struct be_why *why)
+int be_subject_config(struct host *host, uint32_t uid, const char *name, const char *text,
+		      size_t len, struct completion *token, struct be_why *why)
 {
-	const struct metadata *md = schemas_state(ctx);
+	const struct metadata *md = schemas_state(host);
 	const struct metadata_subject *s = metadata_find_subject(md, name);
 	struct metadata_cmd cmd = { .kind = METADATA_REGISTRY_CONFIG,
 				    .actor = metadata_actor_of(uid),
@@ -117,11 +117,5 @@ static int subject_config(void *ctx, uint32_t uid, const char *name, const char 
 	if (r)
 		return schemas_reject(why, r, message);
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
-	return host_propose(ctx, &cmd, token, why);
-}
-
-void schemas_config_backend(struct schema_backend *ret)
-{
-	ret->subject_text = subject_text;
-	ret->subject_config = subject_config;
+	return host_propose(host, &cmd, token, why);
 }

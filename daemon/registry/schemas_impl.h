@@ -1,4 +1,4 @@
-/* Shared by schemas.c, schemas_config.c and schemas_register.c. Their ctx is the host. */
+/* Shared by schemas.c, schemas_config.c and schemas_register.c. */
 #ifndef TOPICFS_DAEMON_SCHEMAS_IMPL_H
 #define TOPICFS_DAEMON_SCHEMAS_IMPL_H
 
@@ -12,9 +12,6 @@ struct schema_cache *schemas_cache(struct host *host);
 /* Appends a line of cluster/schemas or, with a serial, of schemas/@deleted. */
 void schemas_put_line(const char *subject, const struct metadata_schema *m, uint64_t serial,
 		      struct buf *out);
-/* Add the functions of these files to the table. */
-void schemas_config_backend(struct schema_backend *ret);
-void schemas_register_backend(struct schema_backend *ret);
 
 static inline const struct metadata *schemas_state(struct host *host)
 {

@@ -351,11 +351,11 @@ static int check(struct draft *d)
 	return m ? check_one(d, m, &left) : check_compatible(d);
 }
 
-static int schema_check_text(void *ctx, const struct be_schema_text *sent, struct be_why *why)
+int be_schema_check(struct host *host, const struct be_schema_text *sent, struct be_why *why)
 {
 	struct draft d;
 
-	draft_init(&d, ctx, sent);
+	draft_init(&d, host, sent);
 	return draft_fini(&d, check(&d), why);
 }
 
@@ -411,13 +411,13 @@ static int propose(struct draft *d, struct completion *token, struct be_why *why
 	return submit(d, &cmd, token, why);
 }
 
-static int schema_put(void *ctx, const struct be_schema_text *sent, struct completion *token,
-		      struct be_why *why)
+int be_schema_put(struct host *host, const struct be_schema_text *sent, struct completion *token,
+		  struct be_why *why)
 {
 	struct draft d;
 	int r;
 
-	draft_init(&d, ctx, sent);
+	draft_init(&d, host, sent);
 	r = parse_contract(&d) ?: add_references(&d);
 	inherit_contract(&d);
 	if (d.contract.version && !sent->id)
@@ -496,14 +496,14 @@ static int look_up(struct draft *d, bool with_deleted, struct found *ret)
 	return find_version(d, with_deleted, ret);
 }
 
-static int schema_look_up(void *ctx, const struct be_schema_text *sent, bool with_deleted,
-			  struct buf *out, struct be_why *why)
+int be_schema_look_up(struct host *host, const struct be_schema_text *sent, bool with_deleted,
+		      struct buf *out, struct be_why *why)
 {
 	struct found found = { 0 };
 	struct draft d;
 	int r;
 
-	draft_init(&d, ctx, sent);
+	draft_init(&d, host, sent);
 	r = d.subject ? check_access(&d, d.subject, MAY_READ) : 0;
 	if (!r)
 		r = parse_contract(&d) ?: add_references(&d);
@@ -582,19 +582,11 @@ static int reconcile(struct draft *d, const struct metadata_schema *m, struct co
 	return -EEXIST;
 }
 
-static int schema_reconcile(void *ctx, const struct be_schema_text *sent, const void *stored,
-			    struct completion *token, struct be_why *why)
+int be_schema_reconcile(struct host *host, const struct be_schema_text *sent, const void *stored,
+			struct completion *token, struct be_why *why)
 {
 	struct draft d;
 
-	draft_init(&d, ctx, sent);
+	draft_init(&d, host, sent);
 	return draft_fini(&d, reconcile(&d, stored, token, why), why);
-}
-
-void schemas_register_backend(struct schema_backend *ret)
-{
-	ret->schema_put = schema_put;
-	ret->schema_check = schema_check_text;
-	ret->schema_look_up = schema_look_up;
-	ret->schema_reconcile = schema_reconcile;
 }

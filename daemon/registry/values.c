@@ -94,12 +94,11 @@ static struct value_schema *find_readable(const struct host *host, const struct 
 	return NULL;
 }
 
-static int decode(void *ctx, const struct identity *who, const void *data, size_t len,
-		  struct buf *out, uint64_t *cost)
+int be_value_decode(struct host *host, const struct identity *who, const void *data, size_t len,
+		    struct buf *out, uint64_t *cost)
 {
 	const size_t mark = out->len;
 	char message[SENTENCE_MAX];
-	struct host *host = ctx;
 	struct value_schema *s;
 	struct schema *schema;
 	uint32_t id;
@@ -123,9 +122,8 @@ static int decode(void *ctx, const struct identity *who, const void *data, size_
 	return r;
 }
 
-static int fingerprint(void *ctx, const struct identity *who, uint64_t *ret)
+int be_value_fingerprint(struct host *host, const struct identity *who, uint64_t *ret)
 {
-	struct host *host = ctx;
 	uint64_t hash = 0;
 	uint32_t last = 0;
 	int r = update_index(host);
@@ -144,10 +142,9 @@ static int fingerprint(void *ctx, const struct identity *who, uint64_t *ret)
 	return 0;
 }
 
-static int encode(void *ctx, const struct be_topic *t, const void *json, size_t len,
-		  struct buf *out, struct be_why *why)
+int be_value_encode(struct host *host, const struct be_topic *t, const void *json, size_t len,
+		    struct buf *out, struct be_why *why)
 {
-	struct host *host = ctx;
 	const struct metadata_subject *subject =
 		t->schema ? metadata_find_subject(metalog_state(host->meta), t->schema) : NULL;
 	const struct metadata_schema *m = subject ? metadata_last_schema(subject) : NULL;
@@ -165,9 +162,4 @@ static int encode(void *ctx, const struct be_topic *t, const void *json, size_t 
 		snprintf(why->text, sizeof(why->text), "%.300s (schemas/%.60s/%u)", message,
 			 t->schema, m->version);
 	return r == -ENOENT ? -EBADMSG : r;
-}
-
-void values_backend(struct host *host, struct value_backend *ret)
-{
-	*ret = (struct value_backend){ host, decode, fingerprint, encode };
 }

@@ -17,6 +17,5 @@ struct values {
 struct host;
 
 void values_fini(struct values *v);
-void values_backend(struct host *host, struct value_backend *ret);
 
 #endif

@@ -470,10 +470,9 @@ void trash_metrics(const struct trash *t, struct buf *out)
 		       t->eviction_cnt);
 }
 
-static const char *entry_at(void *ctx, uint32_t idx, struct be_topic **ret_topic,
-			    struct be_group **ret_group)
+const char *be_trash_at(struct host *host, uint32_t idx, struct be_topic **ret_topic,
+			struct be_group **ret_group)
 {
-	struct host *host = ctx;
 	struct trash_entry e;
 
 	if (!metadata_trash_at(md_of(host), idx, &e))
@@ -483,30 +482,23 @@ static const char *entry_at(void *ctx, uint32_t idx, struct be_topic **ret_topic
 	return name_of(&e);
 }
 
-static int restore(void *ctx, const char *entry, const char *name, const struct be_caller *c,
-		   struct completion *token, struct be_why *why)
+int be_trash_restore(struct host *host, const char *entry, const char *name,
+		     const struct be_caller *c, struct completion *token, struct be_why *why)
 {
 	struct trash_entry e;
 
-	return find_entry(ctx, entry, strlen(entry), &e, why)
-		       ? restore_entry(ctx, &e, name, c, token, why)
+	return find_entry(host, entry, strlen(entry), &e, why)
+		       ? restore_entry(host, &e, name, c, token, why)
 		       : -ENOENT;
 }
 
-static uint32_t find(void *ctx, const char *entry)
+uint32_t be_trash_find(struct host *host, const char *entry)
 {
-	return metadata_trash_find(md_of(ctx), entry);
+	return metadata_trash_find(md_of(host), entry);
 }
 
-static const struct acl_frozen *frozen(void *ctx, enum acl_resource type, const uint8_t id[16])
+const struct acl_frozen *be_trash_frozen(struct host *host, enum acl_resource type,
+					 const uint8_t id[16])
 {
-	return metadata_frozen(md_of(ctx), type, id);
-}
-
-void trash_backend(struct topic_backend *ret)
-{
-	ret->trash_at = entry_at;
-	ret->trash_find = find;
-	ret->frozen = frozen;
-	ret->restore = restore;
+	return metadata_frozen(md_of(host), type, id);
 }

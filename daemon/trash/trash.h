@@ -47,6 +47,5 @@ bool trash_is_command(struct word text);
 MUST_CHECK int trash_control(struct trash *t, const struct be_caller *c, struct word text,
 			     struct completion *token, struct be_why *why);
 void trash_metrics(const struct trash *t, struct buf *out);
-void trash_backend(struct topic_backend *ret);
 
 #endif

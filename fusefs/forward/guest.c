@@ -84,7 +84,7 @@ static void send_to_guest(struct guest *g, enum remote_kind kind, uint64_t seria
 {
 	struct remote_head head = { .kind = kind, .session = g->session, .serial = serial };
 
-	g->fs->be.remote(g->fs->be.ctx, g->node, &head, data, len);
+	cluster_remote(g->fs->host, g->node, &head, data, len);
 }
 
 static struct task *find_task(const struct guest *g, uint64_t serial)
@@ -378,7 +378,7 @@ void guest_step(struct fs *fs)
 	LIST_FOREACH_SAFE(pos, tmp, &fs->guests) {
 		struct guest *g = LIST_ENTRY(pos, struct guest, link);
 
-		if (!is_here(fs, g->session) || !fs->be.broker_is_live(fs->be.ctx, g->node) ||
+		if (!is_here(fs, g->session) || !cluster_is_live(fs->host, g->node) ||
 		    (fs->has_lost_members && has_lost_member(g)))
 			guest_end(g);
 		if (g->has_closed)
@@ -443,8 +443,8 @@ static void on_reclaimed(struct guest *g, struct fs_req *req)
 
 	/* Otherwise the session ends, and the roll call is repeated. */
 	if (!has_lost_member(g)) {
-		g->fs->be.queues->on_reclaimed(g->fs->groups->ctx, g->node, shard);
-		g->fs->groups->members_reclaimed(g->fs->groups->ctx, g->node, shard);
+		be_queue_on_reclaimed(g->fs->host, g->node, shard);
+		be_members_reclaimed(g->fs->host, g->node, shard);
 	}
 	fs_reply_err(req, 0);
 }
@@ -612,7 +612,7 @@ void guest_on_request(struct fs *fs, uint32_t node, const struct id_scope *scope
 	size_t path_len;
 
 	if (!g) {
-		fs->be.remote(fs->be.ctx, node, &unknown, NULL, 0);
+		cluster_remote(fs->host, node, &unknown, NULL, 0);
 		return;
 	}
 	cur_init(&c, data, len);
@@ -630,7 +630,7 @@ void guest_on_request(struct fs *fs, uint32_t node, const struct id_scope *scope
 	} else if (is_torn(g, path, &in)) {
 		unknown.serial = g->session;
 		guest_end(g);
-		fs->be.remote(fs->be.ctx, node, &unknown, NULL, 0);
+		cluster_remote(fs->host, node, &unknown, NULL, 0);
 	} else {
 		guest_take_origin(g, path, path_len, &caller);
 		on_request(g, scope, path, message, &in, &caller);

@@ -171,7 +171,7 @@ static void send_request(struct remote *r, struct remote_req *a)
 	a->was_first = !r->is_known;
 	a->sent_ms = MAX(r->mono_ms, 1);
 	if (!buf_err(&b))
-		r->fs->be.remote(r->fs->be.ctx, r->node, &head, b.data, b.len);
+		cluster_remote(r->fs->host, r->node, &head, b.data, b.len);
 	buf_fini(&b);
 }
 
@@ -228,8 +228,8 @@ static void file_is_open(struct remote *r, struct remote_file *f)
 
 void remote_begin_session(struct remote *r, uint32_t node)
 {
-	uint64_t number = MAX((r->session & ~REMOTE_ROLE_MASK) + 2,
-			      (uint64_t)r->fs->be.now_ms(r->fs->be.ctx) << 8);
+	uint64_t number =
+		MAX((r->session & ~REMOTE_ROLE_MASK) + 2, (uint64_t)be_now_ms(r->fs->host) << 8);
 
 	r->node = node;
 	r->session = (number & ~REMOTE_ROLE_MASK) | (r->session & REMOTE_ROLE_MASK);
@@ -487,7 +487,7 @@ static void on_write(struct remote *r, struct remote_file *f, const struct remot
  * is handled locally. */
 static void reply_deleted(struct fs *fs, const struct remote_req *a, struct fs_req *req)
 {
-	const struct be_group *g = a->group ? fs->groups->find(fs->groups->ctx, a->name) : NULL;
+	const struct be_group *g = a->group ? be_group_find(fs->host, a->name) : NULL;
 	struct parked *p;
 
 	if (!g || g->serial != a->group) {

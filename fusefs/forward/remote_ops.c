@@ -52,8 +52,7 @@ void remote_put_caller(struct buf *b, const struct remote_req *a)
 {
 	bool is_open = a->in.op == FS_OPEN;
 	bool matters = is_open || a->in.op == FS_WRITE || a->in.op == FS_RMDIR ||
-		       a->in.op == FS_READDIR ||
-		       (a->path && a->r->fs->be.is_restricted(a->r->fs->be.ctx));
+		       a->in.op == FS_READDIR || (a->path && be_is_restricted(a->r->fs->host));
 	size_t start = b->len;
 
 	if (matters && !a->req && a->f && a->f->caller.len) {
@@ -164,7 +163,7 @@ struct remote_file *remote_file_of(struct fs *fs, struct fs_req *req, struct han
 	if (h->mode == READ_QUEUE)
 		put_thread(&f->caller, state.opener.pid);
 	else if (h->member)
-		fs->groups->member_caller(fs->groups->ctx, h->member, &f->caller, &state.opener);
+		be_member_caller(h->member, &f->caller, &state.opener);
 	if (h->mode == READ_QUEUE || h->member)
 		f->who = (struct fs_who){ state.opener.uid, state.opener.gid, state.opener.tgid };
 	else
@@ -599,7 +598,7 @@ bool remote_has_size(const struct fs *fs, const struct where *w)
 static bool has_ids(const struct fs *fs, enum node_kind dir)
 {
 	return dir == NODE_TRANSACTIONS && remote_has_transactions(fs) &&
-	       fs->topics->find(fs->topics->ctx, "__consumer_offsets");
+	       host_topic_find(fs->host, "__consumer_offsets");
 }
 
 bool remote_knows_name(struct fs *fs, struct fs_req *req, const struct where *dir, const char *name)
@@ -651,8 +650,8 @@ void remote_list(struct fs_req *req, const struct where *dir)
 
 void remote_rmdir(struct fs_req *req, enum node_kind kind)
 {
-	const struct group_backend *groups = req->fs->groups;
-	struct be_group *g = kind == NODE_GROUPS ? groups->find(groups->ctx, req->in.name) : NULL;
+	struct be_group *g =
+		kind == NODE_GROUPS ? be_group_find(req->fs->host, req->in.name) : NULL;
 	struct where dir = { .kind = kind, .group = g };
 	struct remote_req *a = forward_path(req, &dir, (struct fs_args){ .op = FS_RMDIR });
 

@@ -112,8 +112,8 @@ void remote_file_route(struct remote_file *f)
 
 static uint32_t shard_cnt(const struct fs *fs, enum remote_for what)
 {
-	return what == REMOTE_FOR_PRODUCERS ? fs->producers->shard_cnt(fs->producers->ctx)
-					    : fs->groups->shard_cnt(fs->groups->ctx);
+	return what == REMOTE_FOR_PRODUCERS ? be_producer_shard_cnt(fs->host)
+					    : be_group_shard_cnt(fs->host);
 }
 
 /* A session from before the spread has no coordinator afterwards, and vice versa. */
@@ -125,18 +125,14 @@ uint32_t remote_node(const struct fs *fs, uint64_t session, bool is_asked)
 
 	if (!tag != (cnt == 1) || tag > cnt)
 		return 0;
-	return what == REMOTE_FOR_PRODUCERS
-		       ? fs->producers->node(fs->producers->ctx, shard, is_asked)
-		       : fs->groups->node(fs->groups->ctx, shard, is_asked);
+	return what == REMOTE_FOR_PRODUCERS ? be_producer_node(fs->host, shard, is_asked)
+					    : be_group_node(fs->host, shard, is_asked);
 }
 
 bool remote_is_away(const struct fs *fs, const struct be_group *g)
 {
-	const struct group_backend *groups = fs->groups;
-
-	return fs->remote &&
-	       groups->node(groups->ctx, g ? g->hash % groups->shard_cnt(groups->ctx) : 0, false) !=
-		       fs->be.node;
+	return fs->remote && be_group_node(fs->host, g ? g->hash % be_group_shard_cnt(fs->host) : 0,
+					   false) != fs->be.node;
 }
 
 static void spread(struct remote *first)

@@ -26,22 +26,19 @@ int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, 
 {
 	switch (w->kind) {
 	case NODE_GROUP_CONFIG:
-		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_CONFIG, w->group, c, out,
-					why);
+		return be_group_text(fs->host, BE_TEXT_GROUP_CONFIG, w->group, c, out, why);
 	case NODE_STATE:
-		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_STATE, w->group, c, out,
-					why);
+		return be_group_text(fs->host, BE_TEXT_GROUP_STATE, w->group, c, out, why);
 	case NODE_LAG:
-		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_LAG, w->group, c, out, why);
+		return be_group_text(fs->host, BE_TEXT_GROUP_LAG, w->group, c, out, why);
 	case NODE_GROUP_KAFKA:
-		return fs->groups->text(fs->groups->ctx, BE_TEXT_GROUP_KAFKA_OFFSETS, w->group, c,
-					out, why);
+		return be_group_text(fs->host, BE_TEXT_GROUP_KAFKA_OFFSETS, w->group, c, out, why);
 	case NODE_MEMBER:
-		return fs->groups->member_text(fs->groups->ctx, w->group, w->node->name, c, out);
+		return be_member_text(fs->host, w->group, w->node->name, c, out);
 	case NODE_OFFSET:
-		return fs->groups->check_shown(fs->groups->ctx, c, w->topic, why)
-			       ?: fs->groups->offset_text(fs->groups->ctx, w->group, w->topic,
-							  w->node->view.partition, out, why);
+		return be_group_check_shown(fs->host, c, w->topic, why)
+			       ?: be_group_offset_text(fs->host, w->group, w->topic,
+						       w->node->view.partition, out, why);
 	default: /* commit, seek, reject, and join where it is not read-write */
 		return 0;
 	}
@@ -85,7 +82,7 @@ static void group_sync_parked(struct fs *fs, struct parked *p, int err, const st
 	PRE(p->h && p->h->group);
 	p->kind = PARK_SYNC;
 	p->finish = NULL;
-	r = fs->groups->fsync(fs->groups->ctx, p->h->group, token);
+	r = be_group_fsync(fs->host, p->h->group, token);
 	p->pending = r == -EINPROGRESS ? 2 : 1;
 	if (r && r != -EINPROGRESS)
 		p->err = r;
@@ -121,14 +118,13 @@ static void group_write(struct fs *fs, struct fs_req *req, struct handle *h,
 	member_flush(fs);
 	fs_caller(req, &c);
 	if (h->kind == NODE_GROUP_CONFIG) {
-		r = fs->groups->config(fs->groups->ctx, h->group, &c, wr->data, wr->len, token,
-				       &why);
+		r = be_group_config(fs->host, h->group, &c, wr->data, wr->len, token, &why);
 	} else {
 		p->finish = wr->flags & (O_SYNC | O_DSYNC) ? group_sync_parked : NULL;
 		c.tgid = handle_tgid(h, c.pid);
 		c.node = guest_node(fs);
-		r = fs->groups->write(fs->groups->ctx, h->group, file_of(h->kind), &c, h->topic,
-				      h->view.partition, wr->data, wr->len, token, &why);
+		r = be_group_write(fs->host, h->group, file_of(h->kind), &c, h->topic,
+				   h->view.partition, wr->data, wr->len, token, &why);
 	}
 	if (h->kind == NODE_SEEK)
 		save_seeks(fs);
@@ -153,12 +149,10 @@ void group_write_config(struct fs *fs, struct fs_req *req, struct handle *h,
 static void config_write(struct fs *fs, struct fs_req *req, struct handle *h,
 			 const struct file_write *wr)
 {
-	const struct queue_backend *queues = fs->be.queues;
-	bool changes = queues->changes_mode(fs->groups->ctx, h->group, wr->data, wr->len);
+	bool changes = be_group_changes_mode(h->group, wr->data, wr->len);
 	struct be_why why;
 
-	if (fs_is_from(fs, FROM_GUEST) && changes &&
-	    queues->check_mode(fs->groups->ctx, h->group, &why))
+	if (fs_is_from(fs, FROM_GUEST) && changes && be_group_check_empty(fs->host, h->group, &why))
 		fs_refuse_handle(req, -EBUSY, h, "%s", why.text);
 	else if (fs_is_from(fs, FROM_GUEST))
 		fs_reply_value(req, wr->len);

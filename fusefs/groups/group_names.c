@@ -87,7 +87,7 @@ bool group_is_misnamed(struct fs *fs, const char *name)
 
 	cut_format(name, &len);
 	snprintf(stem, sizeof(stem), "%.*s", (int)len, name);
-	return fs->topics->find(fs->topics->ctx, name) && !fs->topics->find(fs->topics->ctx, stem);
+	return host_topic_find(fs->host, name) && !host_topic_find(fs->host, stem);
 }
 
 /* A stream may be opened before its topic exists. A name that tools probe for resolves only if the
@@ -111,14 +111,14 @@ static int find_stream(struct fs *fs, const struct where *dir, const char *name,
 	}
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, name);
 	if (topic_name_check(topic) || group_is_misnamed(fs, name) ||
-	    (is_probe(name) && !fs->topics->find(fs->topics->ctx, topic)))
+	    (is_probe(name) && !host_topic_find(fs->host, topic)))
 		return -ENOENT;
 	return node_new(fs, &w, &view, name, ret_id);
 }
 
 static int find_offsets(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
 {
-	struct be_topic *t = fs->topics->find(fs->topics->ctx, name);
+	struct be_topic *t = host_topic_find(fs->host, name);
 
 	if (!t)
 		return -ENOENT;
@@ -149,7 +149,7 @@ static int find_member(struct fs *fs, struct fs_req *req, const struct where *di
 	fs_caller(req, &c);
 	c.tgid = session_tgid(c.pid);
 	buf_init(&text);
-	r = fs->groups->member_text(fs->groups->ctx, dir->group, name, &c, &text);
+	r = be_member_text(fs->host, dir->group, name, &c, &text);
 	buf_fini(&text);
 	return r ? r : node_new(fs, &w, NULL, name, ret_id);
 }
@@ -162,7 +162,7 @@ int group_look_up(struct fs *fs, struct fs_req *req, const struct where *dir, co
 
 	switch (dir->kind) {
 	case NODE_GROUPS:
-		g = fs->groups->find(fs->groups->ctx, name);
+		g = be_group_find(fs->host, name);
 		if (!g)
 			return -ENOENT;
 		*ret_id = node_dir_id(NODE_GROUP, g->serial);
@@ -190,9 +190,9 @@ int group_look_up(struct fs *fs, struct fs_req *req, const struct where *dir, co
 
 static void list_groups(struct fs *fs, struct fs_req *req, struct listing *l)
 {
-	struct be_group *g = fs->groups->next(fs->groups->ctx, "");
+	struct be_group *g = be_group_next(fs->host, "");
 
-	for (; g; g = fs->groups->next(fs->groups->ctx, g->name)) {
+	for (; g; g = be_group_next(fs->host, g->name)) {
 		struct where w = { .kind = NODE_GROUP, .group = g };
 
 		listing_add_resource(req, l, g->name, &w);
@@ -205,18 +205,18 @@ static bool is_shown(struct fs *fs, struct fs_req *req, struct be_topic *t)
 	struct be_why why;
 
 	fs_caller(req, &c);
-	return !fs->groups->check_shown(fs->groups->ctx, &c, t, &why);
+	return !be_group_check_shown(fs->host, &c, t, &why);
 }
 
 /* A file's number is that of its node, whose name counts. */
 static void list_offsets(struct fs *fs, struct fs_req *req, struct listing *l, struct be_group *g)
 {
-	struct be_topic *t = fs->topics->next(fs->topics->ctx, "");
+	struct be_topic *t = host_topic_next(fs->host, "");
 
-	for (; t; t = fs->topics->next(fs->topics->ctx, t->name)) {
+	for (; t; t = host_topic_next(fs->host, t->name)) {
 		struct where w = { .kind = NODE_OFFSETS_TOPIC, .group = g, .topic = t };
 
-		if (fs->groups->has_offsets(fs->groups->ctx, g, t) && is_shown(fs, req, t))
+		if (be_group_has_offsets(fs->host, g, t) && is_shown(fs, req, t))
 			ops_list_name(req, l, t->name, node_ino(&w), true);
 	}
 }
@@ -231,7 +231,7 @@ static void list_partitions(struct fs *fs, struct fs_req *req, struct listing *l
 		return;
 	for (uint32_t i = 0; i < w->topic->part_cnt; i++) {
 		snprintf(name, sizeof(name), "%u", i);
-		if (fs->groups->has_offset(fs->groups->ctx, w->group, w->topic, i))
+		if (be_group_has_offset(fs->host, w->group, w->topic, i))
 			ops_list_file(req, l, file, name);
 	}
 }
@@ -242,7 +242,7 @@ static void list_members(struct fs *fs, struct fs_req *req, struct listing *l, s
 	uint32_t slot = UINT32_MAX;
 	const char *id;
 
-	while ((id = fs->groups->member_id_next(fs->groups->ctx, g, &slot)))
+	while ((id = be_member_id_next(g, &slot)))
 		ops_list_file(req, l, w, id);
 }
 

@@ -63,14 +63,14 @@ static void encode(struct fs *fs, const struct handle *h, struct buf *out)
 				.tid = h->tid,
 				.tgid = h->tgid };
 	struct be_claim claim;
-	const char *id = fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+	const char *id = be_member_claim(h->member, &claim);
 	size_t start = out->len;
 
 	buf_put(out, &k, sizeof(k));
 	if (claim.token)
 		member_put_claim(out, id, &claim);
 	else
-		buf_put_str(out, fs->groups->member_id(fs->groups->ctx, h->member));
+		buf_put_str(out, be_member_id(h->member));
 	k.id_len = (uint32_t)(out->len - start - sizeof(k));
 	if (!buf_err(out))
 		memcpy(out->data + start, &k, sizeof(k));
@@ -123,7 +123,7 @@ static int resume_join(struct fs *fs, struct handle *h, const struct buf *b, str
 		return -ENOMEM;
 	c.pid = h->tid = k->tid;
 	c.tgid = h->tgid = k->tgid;
-	return fs->groups->member_rejoin(fs->groups->ctx, h->group, id, &was, &c, h, &h->member);
+	return be_member_rejoin(fs->host, h->group, id, &was, &c, h, &h->member);
 }
 
 /* With a state, the file continues as its member. */
@@ -152,8 +152,8 @@ static int join_open(struct fs *fs, struct handle *h, const struct where *w, str
 	member_set_caller(fs, h, c);
 	r = take_texts(h->priv, &k, id + k.id_len, &was);
 	return r ? r
-		 : fs->groups->member_reclaim(fs->groups->ctx, h->group, id, &claim, NULL, &was, c,
-					      h, &h->member, why);
+		 : be_member_reclaim(fs->host, h->group, id, &claim, NULL, &was, c, h, &h->member,
+				     why);
 }
 
 static void join_hand_over_saved(const struct buf *kept, struct handover *state)
@@ -194,8 +194,7 @@ static void join_write(struct fs *fs, struct fs_req *req, struct handle *h,
 	if (!r)
 		r = h->has_lost_member ? -EHOSTUNREACH : buf_reserve(text, wr->len);
 	if (!r)
-		r = fs->groups->member_join(fs->groups->ctx, h->group, wr->data, wr->len, &c, h,
-					    &h->member, &why);
+		r = be_member_join(fs->host, h->group, wr->data, wr->len, &c, h, &h->member, &why);
 	if (r) {
 		fs_refuse_handle(req, r, h, "%s",
 				 *why.text ? why.text : "the request was rejected");
@@ -250,11 +249,11 @@ static void join_read(struct fs *fs, struct fs_req *req, struct handle *h, size_
 	}
 	buf_reset(&j->line);
 	j->given = 0;
-	r = h->has_lost_member ? -EHOSTUNREACH
-			       : fs->groups->member_begin(fs->groups->ctx, h->member,
-							  handle_tgid(h, req->caller.pid), &why);
+	r = h->has_lost_member
+		    ? -EHOSTUNREACH
+		    : be_member_begin(fs->host, h->member, handle_tgid(h, req->caller.pid), &why);
 	if (!r)
-		r = fs->groups->member_line(fs->groups->ctx, h->member, &j->line);
+		r = be_member_line(fs->host, h->member, &j->line);
 	if (r == -ENOMSG) {
 		consume_wait(fs, req, h, size, 0, flags, p);
 		return;
@@ -279,8 +278,7 @@ static bool join_ready(struct fs *fs, struct handle *h)
 		return true;
 	/* Before the client joins, the file is not readable. Polling wakes up with the first
 	 * line. */
-	return h->member && (fs->groups->member_refuses(fs->groups->ctx, h->member) ||
-			     fs->groups->member_has_line(fs->groups->ctx, h->member));
+	return h->member && (be_member_refuses(h->member) || be_member_has_line(h->member));
 }
 
 static void join_hand_over(struct fs *fs, const struct handle *h, struct handover *state)
@@ -292,7 +290,7 @@ static void join_hand_over(struct fs *fs, const struct handle *h, struct handove
 	if (state->join)
 		buf_put(state->join, request->data, request->len);
 	if (state->member && h->member)
-		fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+		be_member_claim(h->member, &claim);
 	if (claim.token)
 		encode(fs, h, state->member);
 }

@@ -41,7 +41,7 @@ static int member_open(struct fs *fs, struct handle *h, const struct where *w, s
 	r = member_reclaim(fs, h, &o, topic, c, why);
 	if (r || h->member)
 		return r;
-	r = fs->groups->member_open(fs->groups->ctx, h->group, topic, c, h, &h->member, why);
+	r = be_member_open(fs->host, h->group, topic, c, h, &h->member, why);
 	if (!r && *why->text)
 		fs_note(fs, -ENOENT, c, h, why->text);
 	return r;
@@ -84,7 +84,7 @@ static void member_close(struct fs *fs, struct handle *h)
 void member_leave(struct fs *fs, struct handle *h)
 {
 	if (h->member)
-		fs->groups->member_close(fs->groups->ctx, h->member, member_close_reason(fs, h));
+		be_member_close(fs->host, h->member, member_close_reason(fs, h));
 	h->member = NULL;
 }
 
@@ -92,7 +92,7 @@ int member_drain(struct fs *fs, struct handle *h, struct be_why *why)
 {
 	if (fs->ends && h->member && !h->is_guests_member && !h->is_socket_member) {
 		member_flush(fs);
-		fs->groups->member_quit(fs->groups->ctx, h->member);
+		be_member_quit(fs->host, h->member);
 	}
 	return 0;
 }
@@ -110,15 +110,15 @@ void member_read_ends(struct fs *fs, struct handle *h)
 {
 	if (!h->member)
 		return;
-	fs->groups->member_answered(fs->groups->ctx, h->member);
+	be_member_answered(fs->host, h->member);
 	if (waits(h))
-		fs->groups->member_waits(fs->groups->ctx, h->member);
+		be_member_waits(fs->host, h->member);
 }
 
 void member_interrupted(struct fs *fs, struct handle *h)
 {
 	if (h->member && !waits(h))
-		fs->groups->member_interrupted(fs->groups->ctx, h->member);
+		be_member_interrupted(fs->host, h->member);
 }
 
 struct give *member_find_give(const struct handle *h, const struct be_partition *part)
@@ -178,8 +178,7 @@ static int get_shares(struct fs *fs, struct handle *h)
 	struct stream *s = stream_of(h);
 	unsigned cnt;
 
-	while ((cnt = fs->groups->member_shares(fs->groups->ctx, h->member, s->shares,
-						s->share_cap)) > s->share_cap) {
+	while ((cnt = be_member_shares(h->member, s->shares, s->share_cap)) > s->share_cap) {
 		struct be_share *shares = realloc(s->shares, cnt * sizeof(*shares));
 
 		if (!shares)
@@ -252,7 +251,7 @@ int member_reconcile(struct fs *fs, struct handle *h)
 	struct give **held;
 	unsigned held_cnt;
 
-	fs->groups->member_claim(fs->groups->ctx, h->member, &s->claim);
+	be_member_claim(h->member, &s->claim);
 	if (cnt < 0 || is_same(s, (unsigned)cnt))
 		return MIN(cnt, 0);
 	held = malloc(MAX((unsigned)cnt, 1U) * sizeof(struct give *));
@@ -293,15 +292,15 @@ int member_give(struct take *t, struct give *g, int64_t off, int64_t to)
 	int r;
 
 	if (h->group->counts_deliveries) {
-		r = fs->groups->member_deliver(fs->groups->ctx, h->member, g->part, off, &t->why);
+		r = be_member_deliver(fs->host, h->member, g->part, off, &t->why);
 		if (r)
 			return r == -ENOMSG ? 1 : r;
 	}
-	r = fs->groups->member_given(fs->groups->ctx, h->member, g->part, to, &t->why);
+	r = be_member_given(fs->host, h->member, g->part, to, &t->why);
 	if (r == -EINPROGRESS)
 		g->promised = to;
 	if (!r && stream_of(h)->claim.token) {
-		g->epoch = fs->groups->epoch_before(g->part, to);
+		g->epoch = be_epoch_before(g->part, to);
 		if (g->epoch < 0)
 			g->epoch = part_leader_epoch(g->part);
 	}
@@ -329,7 +328,7 @@ static int resume(struct take *t, struct give *g)
 		one->next = MAX(one->next, part_view(one->part)->start);
 		one->has_pos = false;
 	}
-	t->fs->groups->member_resumes(t->fs->groups->ctx, t->h->member, g->part, &t->why);
+	be_member_resumes(t->fs->host, t->h->member, g->part, &t->why);
 	return -ESTALE;
 }
 
@@ -356,7 +355,7 @@ static int position(struct fs *fs, struct handle *h, struct give *g, struct be_w
 	if (!part_has_ends(g->part))
 		r = part_open(g->part, why);
 	if (!r)
-		r = fs->groups->member_position(fs->groups->ctx, h->member, g->part, &g->next, why);
+		r = be_member_position(fs->host, h->member, g->part, &g->next, why);
 	g->positioned = !r;
 	if (!r || r == -ESTALE)
 		g->told = g->next;
@@ -374,9 +373,8 @@ static bool has_next(struct fs *fs, const struct give *g)
 {
 	const struct handle *h = g->h;
 
-	return has_from(g, g->next) &&
-	       !(h->group->counts_deliveries &&
-		 fs->groups->member_rests(fs->groups->ctx, h->member, g->part, g->next));
+	return has_from(g, g->next) && !(h->group->counts_deliveries &&
+					 be_member_rests(fs->host, h->member, g->part, g->next));
 }
 
 /* The partition that is next with something to give. -ENOMSG: none has. */
@@ -453,8 +451,7 @@ static int serve_new(struct take *t)
 	while (!r) {
 		r = pick(t, &g);
 		if (r == -ENOMSG)
-			return t->fs->groups->member_idle(t->fs->groups->ctx, t->h->member,
-							  &t->why);
+			return be_member_idle(t->fs->host, t->h->member, &t->why);
 		if (r)
 			return r;
 		r = t->h->view.format == VIEW_LINES ? lines_give(t, g) : records_give(t, g);
@@ -463,8 +460,7 @@ static int serve_new(struct take *t)
 		/* No later record will carry the commit past a gap at the end of the log. */
 		if (r > 0 && !has_from(g, g->next)) {
 			member_flush(t->fs);
-			t->fs->groups->member_drained(t->fs->groups->ctx, t->h->member, g->part,
-						      g->next);
+			be_member_drained(t->fs->host, t->h->member, g->part, g->next);
 		}
 		/* It is counted, or committed: it is given before another partition's is. */
 		if (r == -EINPROGRESS)
@@ -513,8 +509,7 @@ static int serve(struct take *t)
 
 	if (h->has_lost_member)
 		return -EHOSTUNREACH;
-	r = t->fs->groups->member_begin(t->fs->groups->ctx, h->member,
-					handle_tgid(h, t->req->caller.pid), &t->why);
+	r = be_member_begin(t->fs->host, h->member, handle_tgid(h, t->req->caller.pid), &t->why);
 	/* It may have joined anew: nothing that it held before is its own. */
 	if (r == -ESTALE) {
 		lose_all(t->fs, s);
@@ -638,14 +633,14 @@ bool member_has_more(struct fs *fs, struct handle *h)
 {
 	struct stream *s = stream_of(h);
 
-	if (member_is_half(h) || s->due || fs->groups->member_refuses(fs->groups->ctx, h->member) ||
+	if (member_is_half(h) || s->due || be_member_refuses(h->member) ||
 	    member_reconcile(fs, h) || s->due)
 		return true;
 	for (unsigned i = 0; i < s->held_cnt; i++) {
 		if (has_more(fs, h, s->held[i]))
 			return true;
 	}
-	return fs->groups->member_idle(fs->groups->ctx, h->member, &s->due_why) != -ENOMSG;
+	return be_member_idle(fs->host, h->member, &s->due_why) != -ENOMSG;
 }
 
 static size_t member_bytes(const struct handle *h)

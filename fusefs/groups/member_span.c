@@ -26,7 +26,7 @@ void give_unref(struct fs *fs, struct stream *s, struct give *g)
 		return;
 	if (fs->late == g)
 		fs->late = NULL;
-	fs->topics->unref(fs->topics->ctx, g->part->topic);
+	host_topic_unref(fs->host, g->part->topic);
 	free(g);
 }
 
@@ -137,7 +137,7 @@ void member_flush(struct fs *fs)
 
 	fs->late = NULL;
 	if (g && g->held && !g->is_unchecked)
-		fs->groups->member_dealt(fs->groups->ctx, g->h->member, g->part, g->told);
+		be_member_dealt(fs->host, g->h->member, g->part, g->told);
 }
 
 static void tell(struct fs *fs, struct give *g, int64_t to)
@@ -147,7 +147,7 @@ static void tell(struct fs *fs, struct give *g, int64_t to)
 	if (fs->late != g) {
 		member_flush(fs);
 		fs->late = g;
-		fs->late_ms = fs->be.now_ms(fs->be.ctx);
+		fs->late_ms = be_now_ms(fs->host);
 	}
 	g->told = to;
 	if (g->leaving || g->h->group->counts_deliveries)

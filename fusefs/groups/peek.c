@@ -136,7 +136,7 @@ static struct be_topic *find_topic(struct fs *fs, const struct handle *h)
 {
 	char name[NODE_NAME_MAX + 1];
 
-	return fs->topics->find(fs->topics->ctx, member_topic(h, name));
+	return host_topic_find(fs->host, member_topic(h, name));
 }
 
 static int peek_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
@@ -152,7 +152,7 @@ static int peek_open(struct fs *fs, struct handle *h, const struct where *w, str
 		return -ENOMEM;
 	k = h->priv;
 	memcpy(k->topic_id, t->id, TOPIC_ID_LEN);
-	return fs->be.queues->check_peek(fs->groups->ctx, h->group, &k->who, t, why);
+	return be_queue_check_peek(fs->host, h->group, &k->who, t, why);
 }
 
 static void peek_close(struct fs *fs, struct handle *h)
@@ -261,8 +261,7 @@ static int next_block(struct fs *fs, struct handle *h, const struct be_topic *t,
 		work += VISIT_WORK;
 		if (work > READ_WORK_MAX)
 			return -EINPROGRESS;
-		r = fs->be.queues->find_backlog(fs->groups->ctx, h->group, part, &run.from, &run.to,
-						why);
+		r = be_queue_find_backlog(fs->host, h->group, part, &run.from, &run.to, why);
 		if (r)
 			return r;
 		if (k->rest.to == INT64_MAX)
@@ -286,7 +285,7 @@ static int prepare_read(struct fs *fs, struct handle *h, uint64_t off, struct be
 
 	if (!t || memcmp(t->id, k->topic_id, TOPIC_ID_LEN) != 0)
 		return fail(why, -ESTALE, "the topic was deleted");
-	r = fs->be.queues->check_peek(fs->groups->ctx, h->group, &k->who, t, why);
+	r = be_queue_check_peek(fs->host, h->group, &k->who, t, why);
 	if (r)
 		return r;
 	if (off < k->pos || off - k->pos > k->len)

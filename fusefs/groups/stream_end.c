@@ -32,7 +32,7 @@ static int find_topic(struct fs *fs, const struct handle *h, struct be_topic **r
 {
 	char name[NODE_NAME_MAX + 1];
 
-	*ret = fs->topics->find(fs->topics->ctx, member_topic(h, name));
+	*ret = host_topic_find(fs->host, member_topic(h, name));
 	if (!*ret)
 		snprintf(why->text, sizeof(why->text), "the topic %.249s does not exist", name);
 	return *ret ? 0 : -ENOENT;
@@ -125,7 +125,7 @@ static int check_member(struct take *t)
 	const struct stream *s = stream_of(t->h);
 	struct be_topic *topic;
 	int r = find_topic(t->fs, t->h, &topic, &t->why);
-	bool waits = !t->fs->groups->member_is_settled(t->fs->groups->ctx, t->h->member);
+	bool waits = !be_member_is_settled(t->h->member);
 
 	for (unsigned i = 0; !r && i < s->held_cnt; i++) {
 		r = s->held[i]->leaving ? 0 : check_give(s->held[i], &t->why);
@@ -159,7 +159,7 @@ int stream_worker_ends(struct fs *fs, struct handle *h, bool is_restoring, unsig
 void stream_rest(struct fs *fs, struct handle *h)
 {
 	h->is_resting = true;
-	fs->groups->member_waits(fs->groups->ctx, h->member);
+	be_member_waits(fs->host, h->member);
 	if (list_is_empty(&h->poll_wait.link))
 		list_put(&h->waiting, &h->poll_wait.link);
 }

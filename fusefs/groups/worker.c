@@ -37,7 +37,7 @@ struct saved_worker {
 static void save(struct fs *fs, const struct handle *h)
 {
 	const struct worker_file *f = h->priv;
-	const char *id = h->member ? fs->groups->member_id(fs->groups->ctx, h->member) : "";
+	const char *id = h->member ? be_member_id(h->member) : "";
 	size_t len = is_receive(h) || (h->options.take && !f->is_taken)
 			     ? 0
 			     : (size_t)(worker_text_end(f) - f->take_start);
@@ -63,7 +63,7 @@ static void update_state(struct fs *fs, struct handle *h)
 
 	buf_reset(&f->state);
 	buf_put_le64(&f->state, worker_text_end(f));
-	fs->be.queues->save(fs->groups->ctx, f->worker, &f->state);
+	be_queue_save(f->worker, &f->state);
 	/* Without its claims, the stream's records are redelivered after a failover. */
 	if (buf_err(&f->state))
 		buf_reset(&f->state);
@@ -78,9 +78,8 @@ static int reclaim(struct fs *fs, struct handle *h, const void *state, size_t le
 	if (len < sizeof(uint64_t))
 		return 0;
 	h->frontier = f->text_start = f->take_start = le64_load(state);
-	return fs->be.queues->reclaim(fs->groups->ctx, f->worker,
-				      (const uint8_t *)state + sizeof(uint64_t),
-				      len - sizeof(uint64_t));
+	return be_queue_reclaim(f->worker, (const uint8_t *)state + sizeof(uint64_t),
+				len - sizeof(uint64_t));
 }
 
 /* ---- Opening and closing ---- */
@@ -104,17 +103,16 @@ static int join(struct fs *fs, struct handle *h, struct be_caller c, const char 
 {
 	struct worker_file *f = h->priv;
 	char topic[NODE_NAME_MAX + 1];
-	void *ctx = fs->groups->ctx;
 	int r = -ENOENT;
 
 	member_topic(h, topic);
 	c.node = guest_node(fs);
 	c.commit = h->options.commit;
 	if (*id)
-		r = fs->groups->member_resume(ctx, h->group, id, topic, &c, h, &h->member);
+		r = be_member_resume(fs->host, h->group, id, topic, &c, h, &h->member);
 	if (r == -ENOENT)
-		r = fs->groups->member_open(ctx, h->group, topic, &c, h, &h->member, why);
-	return r ? r : fs->be.queues->open(ctx, h->member, &c, h, &f->worker, why);
+		r = be_member_open(fs->host, h->group, topic, &c, h, &h->member, why);
+	return r ? r : be_queue_open(h->member, &c, h, &f->worker, why);
 }
 
 /* A file with take= makes the request that a user of `receive` would write. */
@@ -130,8 +128,8 @@ static int request_take(struct fs *fs, struct handle *h, const struct be_caller 
 	if (h->options.lease_ms)
 		len += snprintf(text + len, sizeof(text) - (size_t)len, " lease.ms=%lld",
 				(long long)h->options.lease_ms);
-	return fs->be.queues->request(fs->groups->ctx, h->group, text, (size_t)len, c, h,
-				      &f->worker, &ignored, why);
+	return be_queue_request(fs->host, h->group, text, (size_t)len, c, h, &f->worker, &ignored,
+				why);
 }
 
 static int worker_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
@@ -157,7 +155,7 @@ static void worker_close(struct fs *fs, struct handle *h)
 	struct worker_file *f = h->priv;
 
 	if (f && f->worker)
-		fs->be.queues->close(fs->groups->ctx, f->worker, member_close_reason(fs, h));
+		be_queue_close(f->worker, member_close_reason(fs, h));
 	member_leave(fs, h);
 	if (f) {
 		buf_fini(&f->text);
@@ -181,8 +179,8 @@ static int set_request(struct fs *fs, struct handle *h, const struct be_caller *
 		r = render_open(fs, h, c);
 	h->view.format = f->format;
 	if (!r)
-		r = fs->be.queues->request(fs->groups->ctx, h->group, text, len, c, h, &f->worker,
-					   &options, why);
+		r = be_queue_request(fs->host, h->group, text, len, c, h, &f->worker, &options,
+				     why);
 	if (r)
 		return r;
 	if (f->is_unconfirmed)
@@ -241,18 +239,17 @@ static void trim(struct handle *h)
 static int place(struct fs *fs, struct fs_req *req, struct handle *h, uint64_t pos)
 {
 	struct worker_file *f = h->priv;
-	void *ctx = fs->groups->ctx;
 
 	if (pos > h->frontier || (pos < f->text_start && !f->is_reclaimed))
 		return -ESPIPE;
 	if (h->view.format == VIEW_MSG && pos < h->frontier && pos != f->take_start &&
 	    !f->is_reclaimed)
 		return -ESPIPE;
-	fs->be.queues->on_read(ctx, f->worker, handle_tgid(h, req->caller.pid), pos);
+	be_queue_on_read(fs->host, f->worker, handle_tgid(h, req->caller.pid), pos);
 	if (!f->is_reclaimed)
 		return 0;
 	/* The text of the later records was lost with the previous coordinator. */
-	fs->be.queues->rewind(ctx, f->worker, pos);
+	be_queue_rewind(f->worker, pos);
 	h->frontier = f->text_start = f->take_start = pos;
 	f->is_reclaimed = false;
 	update_state(fs, h);
@@ -274,7 +271,7 @@ static int fill(struct fs *fs, struct handle *h, size_t size, uint64_t pos, stru
 			return r;
 		f->take_start = pos;
 	}
-	r = fs->be.queues->confirm(fs->groups->ctx, f->worker, why);
+	r = be_queue_confirm(f->worker, why);
 	f->is_unconfirmed = r == -EINPROGRESS;
 	if (f->is_unconfirmed)
 		return -EBUSY;
@@ -345,7 +342,7 @@ static void stop_waiting(struct fs *fs, struct handle *h)
 	struct worker_file *f = h->priv;
 
 	if (!has_waiting_read(h) && f->worker)
-		fs->be.queues->wait(fs->groups->ctx, f->worker, BE_WAIT_NONE);
+		be_queue_wait(f->worker, BE_WAIT_NONE);
 }
 
 static int begin_read(struct fs *fs, struct fs_req *req, struct handle *h, uint64_t pos,
@@ -375,8 +372,7 @@ static int check_end(struct fs *fs, struct handle *h, uint64_t pos, unsigned fla
 
 	if (f->is_taken || (h->options.take && pos))
 		return 0;
-	return stream_worker_ends(fs, h, fs->be.queues->is_restoring(fs->groups->ctx, f->worker),
-				  flags, why);
+	return stream_worker_ends(fs, h, be_queue_is_restoring(f->worker), flags, why);
 }
 
 static void reply_end(struct fs *fs, struct fs_req *req, struct handle *h, uint64_t pos,
@@ -402,10 +398,9 @@ static void wait_read(struct take *t, unsigned flags, int err)
 	bool may_end = err == -EINPROGRESS && (flags & READ_HAS_WAITED || t->h->options.until_end);
 	enum be_wait how = blocks && !may_end ? BE_WAIT_RECORD : BE_WAIT_SETTLED;
 
-	fs->be.queues->wait(fs->groups->ctx, f->worker, err == -EBUSY ? BE_WAIT_NONE : how);
+	be_queue_wait(f->worker, err == -EBUSY ? BE_WAIT_NONE : how);
 	/* Even a non-blocking read waits for the disk and for replication. */
-	if (t->p || blocks || err == -EBUSY ||
-	    !fs_awaits_topic(t->req, fs->be.queues->topic(fs->groups->ctx, f->worker)))
+	if (t->p || blocks || err == -EBUSY || !fs_awaits_topic(t->req, be_queue_topic(f->worker)))
 		(err == -ENOMSG ? consume_wait : consume_park)(fs, t->req, t->h, t->size, t->off,
 							       flags, t->p);
 }
@@ -443,8 +438,7 @@ static bool worker_is_readable(struct fs *fs, struct handle *h)
 
 	/* The queue is asked even inside a record, because it wakes only workers that have polled.
 	 */
-	return h->has_lost_member ||
-	       (f->worker && fs->be.queues->poll(fs->groups->ctx, f->worker)) || f->is_cut ||
+	return h->has_lost_member || (f->worker && be_queue_poll(f->worker)) || f->is_cut ||
 	       f->is_unconfirmed || h->frontier < worker_text_end(f);
 }
 

@@ -40,7 +40,7 @@ static inline uint64_t worker_text_end(const struct worker_file *f)
 }
 
 /* Leases records for a read of this size, and appends them to the text. Returns the result of
- * queue_backend.take(). */
+ * be_queue_take(). */
 MUST_CHECK int worker_render(struct fs *fs, struct handle *h, size_t size, struct be_why *why);
 
 #endif

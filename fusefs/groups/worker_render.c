@@ -117,7 +117,7 @@ int worker_render(struct fs *fs, struct handle *h, size_t size, struct be_why *w
 			       .start = f->text.len,
 			       .size = f->bytes_max ? MIN(size, f->bytes_max) : size,
 			       .work_max = render_work(h) + READ_WORK_MAX };
-	int err = fs->be.queues->take(fs->groups->ctx, f->worker, &r.take, why);
+	int err = be_queue_take(f->worker, &r.take, why);
 
 	end_frame(&r);
 	return err;

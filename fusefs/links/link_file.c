@@ -31,7 +31,7 @@ static int open_file(struct fs *fs, struct handle *h, const struct where *w, str
 {
 	struct be_link link;
 
-	if (!fs->links->by_serial(fs->links->ctx, link_serial(&h->view), &link)) {
+	if (!be_link_by_serial(fs->host, link_serial(&h->view), &link)) {
 		snprintf(why->text, sizeof(why->text), "the link was deleted");
 		return -ENOENT;
 	}
@@ -97,8 +97,7 @@ static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_
 	p->reply_fh = h->fh;
 	p->size = size;
 	p->off = off;
-	r = fs->links->read(fs->links->ctx, link_serial(&h->view), file_of(h), &p->text, &p->done,
-			    &why);
+	r = be_link_read(fs->host, link_serial(&h->view), file_of(h), &p->text, &p->done, &why);
 	if (r != -EINPROGRESS)
 		on_content(&p->done, r, &why);
 }
@@ -190,8 +189,8 @@ static void write_file(struct fs *fs, struct fs_req *req, struct handle *h,
 		buf_put(&p->text, wr->data, wr->len);
 	}
 	fs_caller(req, &c);
-	r = fs->links->write(fs->links->ctx, link_serial(&h->view), file_of(h), &c,
-			     (struct word){ wr->data, wr->len }, &p->done, &why);
+	r = be_link_write(fs->host, link_serial(&h->view), file_of(h), &c,
+			  (struct word){ wr->data, wr->len }, &p->done, &why);
 	if (r != -EINPROGRESS)
 		complete(&p->done, r, &why);
 	else if (is_command && p->magic == PARKED_MAGIC && p->req == req)

@@ -24,7 +24,7 @@ int link_look_up(struct fs *fs, const struct where *dir, const char *name, uint6
 	struct be_link link;
 
 	if (dir->kind == NODE_LINKS) {
-		if (!fs->links->find(fs->links->ctx, name, &link))
+		if (!be_link_find(fs->host, name, &link))
 			return -ENOENT;
 		*ret_id = node_dir_id(NODE_LINK, link.serial);
 		return 0;
@@ -38,12 +38,11 @@ int link_look_up(struct fs *fs, const struct where *dir, const char *name, uint6
 
 void link_list(struct fs_req *req, struct listing *l, const struct where *dir)
 {
-	const struct link_backend *links = req->fs->links;
 	struct node n = { .name = (char *)dir->link.name };
 	struct where w = { .kind = NODE_LINK };
 
 	if (dir->kind == NODE_LINKS) {
-		for (uint32_t i = 0; links->at(links->ctx, i, &w.link); i++)
+		for (uint32_t i = 0; be_link_at(req->fs->host, i, &w.link); i++)
 			ops_list_name(req, l, w.link.name, node_ino(&w), true);
 		return;
 	}
@@ -67,7 +66,7 @@ int64_t link_changed_ms(struct fs *fs, const struct where *w)
 
 	if (w->kind == NODE_LINK)
 		return w->link.changed_ms;
-	if (w->node && fs->links->by_serial(fs->links->ctx, link_serial(&w->node->view), &link))
+	if (w->node && be_link_by_serial(fs->host, link_serial(&w->node->view), &link))
 		return link.changed_ms;
 	return fs->born_ms;
 }

@@ -30,7 +30,7 @@ struct check {
 static enum acl_verdict decide(const struct check *k, const struct be_caller *c,
 			       const struct acl_object *on, enum acl_op op, unsigned want)
 {
-	return k->fs->be.access->decide(k->fs->be.access->ctx, c, on, op, want);
+	return host_decide_caller(k->fs->host, c, on, op, want);
 }
 
 static bool is_checked_by_kernel(const struct fs *fs)
@@ -87,7 +87,7 @@ static void deny(struct check *k, const struct acl_object *on, enum acl_op op, u
 		 enum acl_verdict v)
 {
 	k->err = v == ACL_DENIED_BY_MODE && want & MAY_OWN ? -EPERM : -EACCES;
-	k->fs->be.access->explain(k->fs->be.access->ctx, k->caller.uid, on, op, want, v, &k->why);
+	host_explain(k->fs->host, k->caller.uid, on, op, want, v, &k->why);
 }
 
 static void require(struct check *k, const struct acl_object *on, enum acl_op op, unsigned want)
@@ -363,7 +363,7 @@ static void require_mkdir(struct check *k, struct fs_args *in)
 	require_change(k, in->name, false);
 	if (on.type)
 		require(k, &on, ACL_CREATE, 0);
-	if (on.type && k->fs->be.access->confines(k->fs->be.access->ctx, &k->caller))
+	if (on.type && host_confines_caller(k->fs->host, &k->caller))
 		in->mode &= ~(uint32_t)S_IRWXO;
 }
 

@@ -8,7 +8,6 @@ int permission_recheck_on(struct fs_req *req, struct handle *h, const struct acl
 {
 	unsigned want = !h->is_allowed_by_rule ? 0 : h->can_write ? MAY_WRITE : MAY_READ;
 	struct fs *fs = req->fs;
-	const struct access_backend *access = fs->be.access;
 	enum acl_verdict v;
 	struct be_caller c;
 
@@ -19,9 +18,9 @@ int permission_recheck_on(struct fs_req *req, struct handle *h, const struct acl
 	if (c.uid != h->uid)
 		c = (struct be_caller){ .uid = h->uid, .gid = IDENTITY_GROUPS_UNKNOWN };
 	/* The mount that has forwarded a request checks its own handle. */
-	v = h->is_guests ? ACL_ALLOWED_BY_MODE : access->decide(access->ctx, &c, on, op, want);
+	v = h->is_guests ? ACL_ALLOWED_BY_MODE : host_decide_caller(fs->host, &c, on, op, want);
 	if (!acl_is_allowed(v)) {
-		access->explain(access->ctx, h->uid, on, op, want, v, why);
+		host_explain(fs->host, h->uid, on, op, want, v, why);
 		return -EACCES;
 	}
 	h->access_generation = fs->access_generation;
@@ -31,10 +30,8 @@ int permission_recheck_on(struct fs_req *req, struct handle *h, const struct acl
 bool permission_ignores_bit(const struct fs *fs, const struct be_caller *c,
 			    const struct acl_object *on, unsigned want)
 {
-	const struct access_backend *access = fs->be.access;
-
 	return (on->mode ^ acl_effective(*on, true).mode) & want &&
-	       (access->ignores_others || access->confines(access->ctx, c));
+	       (host_ignores_others(fs->host) || host_confines_caller(fs->host, c));
 }
 
 int permission_recheck_waiting(struct fs_req *req, struct handle *h, struct be_why *why)

@@ -65,12 +65,12 @@ static void choose_resource(struct fs *fs, const struct where *w, struct target 
 		t->on.type = ACL_GROUP;
 		t->on.name = w->group->name;
 		if (w->group->key)
-			t->on.frozen = fs->topics->frozen(fs->topics->ctx, ACL_GROUP, w->group->id);
+			t->on.frozen = be_trash_frozen(fs->host, ACL_GROUP, w->group->id);
 	} else if (w->topic) {
 		t->on.type = ACL_TOPIC;
 		t->on.name = w->topic->name;
 		if (w->topic->entry)
-			t->on.frozen = fs->topics->frozen(fs->topics->ctx, ACL_TOPIC, w->topic->id);
+			t->on.frozen = be_trash_frozen(fs->host, ACL_TOPIC, w->topic->id);
 	} else if (w->transaction) {
 		/* A session is called ID@N. */
 		t->on.type = ACL_TRANSACTIONAL_ID;
@@ -111,7 +111,7 @@ static bool find_transaction(struct fs *fs, const char *name, struct where *w)
 {
 	w->kind = NODE_TRANSACTION;
 	if (!remote_has_transactions(fs))
-		return !fs->transactions->find(fs->transactions->ctx, name, &w->transaction);
+		return !be_txn_find(fs->host, name, &w->transaction);
 	w->transaction = remote_transaction_find(fs, name);
 	return w->transaction;
 }
@@ -125,11 +125,11 @@ bool target_find(struct fs *fs, enum node_kind dir, const char *name, struct tar
 
 	if (dir == NODE_TOPICS) {
 		w.kind = NODE_TOPIC;
-		w.topic = fs->topics->find(fs->topics->ctx, name);
+		w.topic = host_topic_find(fs->host, name);
 		exists = w.topic;
 	} else if (dir == NODE_GROUPS) {
 		w.kind = NODE_GROUP;
-		w.group = fs->groups->find(fs->groups->ctx, name);
+		w.group = be_group_find(fs->host, name);
 		exists = w.group;
 	} else if (dir == NODE_SCHEMAS && *name == '@') {
 		snprintf(file, sizeof(file), "%s", name);
@@ -137,7 +137,7 @@ bool target_find(struct fs *fs, enum node_kind dir, const char *name, struct tar
 		exists = true;
 	} else if (dir == NODE_SCHEMAS) {
 		w.kind = NODE_SUBJECT;
-		exists = fs->schemas->subject_find(fs->schemas->ctx, name, &w.subject);
+		exists = be_subject_find(fs->host, name, &w.subject);
 	} else {
 		exists = dir == NODE_TRANSACTIONS && find_transaction(fs, name, &w);
 	}

@@ -13,7 +13,7 @@ typedef bool line_filter(const struct viewer *v, const char *line);
 int viewer_init(struct viewer *v, struct fs *fs, const struct be_caller *c)
 {
 	*v = (struct viewer){ .who = { .uid = c->uid, .gid = c->gid } };
-	if (!fs->be.access->confines(fs->be.access->ctx, c))
+	if (!host_confines_caller(fs->host, c))
 		return 0;
 	v->fs = fs;
 	return session_groups(c->pid, &v->who.groups, &v->who.group_cnt);
@@ -27,7 +27,7 @@ void viewer_fini(struct viewer *v)
 
 static bool shows(const struct viewer *v, const struct acl_object *on, unsigned want)
 {
-	return v->fs->be.access->shows(v->fs->be.access->ctx, &v->who, on, want);
+	return host_allows(v->fs->host, &v->who, on, ACL_DESCRIBE, want);
 }
 
 bool viewer_sees(const struct viewer *v, const struct where *w)

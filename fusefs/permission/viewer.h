@@ -1,6 +1,6 @@
 /*
  * Hides names and statistics from a login. Every user can list topics/ and read `metrics`, so these
- * omit the objects that a confined caller (access_backend.confines) may not describe.
+ * omit the objects that a confined caller (host_confines_caller()) may not describe.
  */
 #ifndef TOPICFS_FUSEFS_VIEWER_H
 #define TOPICFS_FUSEFS_VIEWER_H

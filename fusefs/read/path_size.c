@@ -45,7 +45,7 @@ bool path_size_stops_seek_data(struct fs_req *req, const struct handle *h, off_t
  */
 static void vary_times(struct fs *fs, struct stat *st)
 {
-	const int64_t ms = MAX(fs->varied_ms + 1, fs->be.now_ms(fs->be.ctx));
+	const int64_t ms = MAX(fs->varied_ms + 1, be_now_ms(fs->host));
 
 	fs->varied_ms = ms;
 	st->st_ctim = (struct timespec){ ms / 1000, ms % 1000 * 1000000 };

@@ -25,7 +25,7 @@ static int get_versions(struct fs *fs, const struct handle *h, struct range_key 
 	}
 	if (!h->renderer)
 		return 0;
-	return fs->be.values->fingerprint(fs->be.values->ctx, &h->renderer->who, &ret->schemas);
+	return be_value_fingerprint(fs->host, &h->renderer->who, &ret->schemas);
 }
 
 int range_find_ends(struct fs *fs, struct handle *h)

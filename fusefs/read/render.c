@@ -10,7 +10,7 @@ static int decode(struct jsonl_writer *w, const void *data, size_t len, struct b
 	struct renderer *r = CONTAINER_OF(w, struct renderer, writer);
 
 	r->packed_cnt++;
-	return r->values->decode(r->values->ctx, &r->who, data, len, out, &r->cost);
+	return be_value_decode(r->host, &r->who, data, len, out, &r->cost);
 }
 
 int render_open(struct fs *fs, struct handle *h, const struct be_caller *c)
@@ -23,7 +23,7 @@ int render_open(struct fs *fs, struct handle *h, const struct be_caller *c)
 	if (!r)
 		return -ENOMEM;
 	*r = (struct renderer){ .writer.decode = decode,
-				.values = fs->be.values,
+				.host = fs->host,
 				.who = { .uid = c->uid, .gid = c->gid } };
 	h->renderer = r;
 	if (!c->uid)

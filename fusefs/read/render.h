@@ -11,10 +11,10 @@
 /* The state of an open jsonl file. It decodes with the permissions of the user who opened it. */
 struct renderer {
 	struct jsonl_writer writer;
-	const struct value_backend *values; /* borrowed */
-	struct identity who;		    /* owned */
-	uint64_t cost;			    /* of all decoding so far, in bytes of output */
-	uint64_t packed_cnt;		    /* keys and values so far that had a schema id */
+	struct host *host;   /* borrowed */
+	struct identity who; /* owned */
+	uint64_t cost;	     /* of all decoding so far, in bytes of output */
+	uint64_t packed_cnt; /* keys and values so far that had a schema id */
 };
 
 /* Creates h->renderer if the file is open for reading jsonl. Fails with -ENOMEM. */

@@ -139,10 +139,10 @@ static int fill_all(struct fs *fs, const struct where *w, const struct be_caller
 		*ret_seq = errors_text_since(fs->errors, *ret_seq, c->uid, c->uid == 0, out);
 		return buf_err(out);
 	case NODE_STATS:
-		return fs->be.stats_print(fs->be.ctx, out);
+		return be_stats_print(fs->host, out);
 	case NODE_HEALTH:
 		member_flush(fs);
-		return fs->be.health_print(fs->be.ctx, c, out);
+		return be_health_print(fs->host, c, out);
 	case NODE_METRICS:
 		what = BE_TEXT_METRICS;
 		break;
@@ -185,7 +185,7 @@ static int fill_all(struct fs *fs, const struct where *w, const struct be_caller
 	default:
 		return -EINVAL;
 	}
-	return fs->be.text(fs->be.ctx, what, w->topic, out);
+	return be_text(fs->host, what, w->topic, out);
 }
 
 static int fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
@@ -372,7 +372,7 @@ static uint64_t access_len(struct fs *fs, unsigned table)
 	struct buf text = { 0 };
 
 	if (fs->access_sizes[table].generation != fs->access_generation) {
-		fs->be.access->print(fs->be.access->ctx, table, &text);
+		be_access_print(fs->host, table, &text);
 		fs->access_sizes[table].generation = buf_err(&text) ? 0 : fs->access_generation;
 		fs->access_sizes[table].len = text.len;
 		buf_fini(&text);

@@ -27,7 +27,7 @@ static int open_file(struct fs *fs, struct handle *h, const struct where *w, str
 	h->priv = f = calloc(1, sizeof(*f));
 	if (!f)
 		return -ENOMEM;
-	fs->be.access->verifiers(fs->be.access->ctx, false, &f->bytes);
+	be_access_verifiers(fs->host, false, &f->bytes);
 	return buf_err(&f->bytes);
 }
 
@@ -48,7 +48,7 @@ static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_
 
 	if (!f->is_complete && off + size > f->bytes.len) {
 		buf_reset(&f->bytes);
-		fs->be.access->verifiers(fs->be.access->ctx, true, &f->bytes);
+		be_access_verifiers(fs->host, true, &f->bytes);
 		f->is_complete = true;
 	}
 	len = off < f->bytes.len ? MIN(f->bytes.len - off, size) : 0;

@@ -225,7 +225,7 @@ void consume_park(struct fs *fs, struct fs_req *req, struct handle *h, size_t si
 	if (stream_can_end(&h->options))
 		arm_timer(fs, p);
 	if (h->member)
-		fs->groups->member_waits(fs->groups->ctx, h->member);
+		be_member_waits(fs->host, h->member);
 }
 
 void consume_warm(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,

@@ -55,7 +55,7 @@ static void put_give(struct buf *out, const struct fs *fs, const struct give *g)
 				.next = g->seek_to >= 0 ? g->seek_to : g->next,
 				.told = g->told };
 
-	if (g->held && fs->groups->member_has_loss(g->h->member, g->part))
+	if (g->held && be_member_has_loss(g->h->member, g->part))
 		k.flags |= GIVE_HAS_LOSS;
 	buf_put(out, &k, sizeof(k));
 }
@@ -113,10 +113,10 @@ static void put_id(struct fs *fs, const struct handle *h, struct buf *out)
 	const struct stream *s = stream_of(h);
 	const struct be_topic *t = s->held_cnt ? s->held[0]->part->topic : NULL;
 	struct be_claim claim;
-	const char *id = fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+	const char *id = be_member_claim(h->member, &claim);
 
 	if (!claim.token) {
-		buf_put_str(out, fs->groups->member_id(fs->groups->ctx, h->member));
+		buf_put_str(out, be_member_id(h->member));
 		return;
 	}
 	claim.stamp = claim.token == s->claim.token ? s->claim.stamp : 0;
@@ -192,7 +192,7 @@ void member_hand_over(struct fs *fs, const struct handle *h, struct handover *st
 	state->base = 0;
 	state->is_torn = member_is_half(h);
 	if (state->member)
-		fs->groups->member_claim(fs->groups->ctx, h->member, &claim);
+		be_member_claim(h->member, &claim);
 	if (!claim.token)
 		return;
 	text = encode(fs, h, state->member);
@@ -202,7 +202,7 @@ void member_hand_over(struct fs *fs, const struct handle *h, struct handover *st
 /* Restores the saved state of a partition, whether or not it is still assigned. */
 static struct give *take_give(struct fs *fs, struct handle *h, const struct saved_give *k)
 {
-	struct be_topic *t = fs->topics->by_serial(fs->topics->ctx, k->topic);
+	struct be_topic *t = host_topic_by_serial(fs->host, k->topic);
 	struct be_share share = { 0 };
 	struct give *g;
 
@@ -235,9 +235,8 @@ static int repeat_progress(struct fs *fs, struct handle *h, struct give *g, bool
 	if (!g->positioned || g->seek_to >= 0)
 		return 0;
 	if (is_late)
-		fs->groups->member_dealt(fs->groups->ctx, h->member, g->part, g->told);
-	return owes ? fs->groups->member_given(fs->groups->ctx, h->member, g->part, g->next, &why)
-		    : 0;
+		be_member_dealt(fs->host, h->member, g->part, g->told);
+	return owes ? be_member_given(fs->host, h->member, g->part, g->next, &why) : 0;
 }
 
 static int take(struct fs *fs, struct handle *h, const struct saved_head *head,
@@ -289,8 +288,7 @@ static int take_all(struct fs *fs, struct handle *h, const struct saved_head *he
 
 	snprintf(id, sizeof(id), "%.*s", (int)head->id_len, text);
 	if (!r)
-		r = fs->groups->member_resume(fs->groups->ctx, h->group, id, topic, c, h,
-					      &h->member);
+		r = be_member_resume(fs->host, h->group, id, topic, c, h, &h->member);
 	if (!r)
 		r = member_reconcile(fs, h);
 	for (uint32_t i = 0; !r && i < head->give_cnt; i++)
@@ -397,13 +395,13 @@ static struct give *claim_give(struct fs *fs, struct handle *h, struct be_partit
 	struct give *g = member_find_give(h, p);
 
 	if (g && (k->flags & GIVE_HAS_LOSS))
-		fs->groups->member_keep_loss(h->member, p);
-	if (g && epoch >= 0 && fs->groups->member_has_kept(fs->groups->ctx, h->member, p, stamp)) {
+		be_member_keep_loss(h->member, p);
+	if (g && epoch >= 0 && be_member_has_kept(h->member, p, stamp)) {
 		g->positioned = g->is_unchecked = true;
 		g->next = k->next;
 		g->told = k->told;
 		g->epoch = epoch;
-		fs->groups->member_has_read(h->member, p, k->next, epoch);
+		be_member_has_read(h->member, p, k->next, epoch);
 		return g;
 	}
 	g = give_new(h, &(struct be_share){ .part = p });
@@ -427,8 +425,7 @@ static void claim_progress(struct fs *fs, struct handle *h)
 		s->sought |= !g->held;
 		/* Only commit=on-read can fail here, and it has committed before the delivery. */
 		if (g != last && g->held && g->positioned)
-			fs->groups->member_given(fs->groups->ctx, h->member, g->part, g->next,
-						 &why);
+			be_member_given(fs->host, h->member, g->part, g->next, &why);
 		last = g;
 	}
 }
@@ -465,7 +462,7 @@ static int claim_all(struct fs *fs, struct handle *h, const struct saved_head *h
 int member_reclaim(struct fs *fs, struct handle *h, const struct member_opening *o,
 		   const char *topic, const struct be_caller *c, struct be_why *why)
 {
-	const struct be_topic *t = fs->topics->find(fs->topics->ctx, topic);
+	const struct be_topic *t = host_topic_find(fs->host, topic);
 	const struct saved_head *head;
 	struct buf aligned = { 0 };
 	const uint8_t *topic_id;
@@ -484,10 +481,9 @@ int member_reclaim(struct fs *fs, struct handle *h, const struct member_opening 
 		goto free_state;
 	/* A deferred commit of the file's previous session needs its member. */
 	member_flush(fs);
-	r = fs->groups->member_reclaim(fs->groups->ctx, h->group, id, &claim, topic, NULL, c, h,
-				       &h->member, why);
+	r = be_member_reclaim(fs->host, h->group, id, &claim, topic, NULL, c, h, &h->member, why);
 	topic_id = cur_get(&cur, sizeof(t->id));
-	if (!r && !fs->groups->member_refuses(fs->groups->ctx, h->member) && t && !cur.err &&
+	if (!r && !be_member_refuses(h->member) && t && !cur.err &&
 	    !memcmp(topic_id, t->id, sizeof(t->id)) && fits(h, head, t))
 		r = claim_all(fs, h, head, t, &cur, claim.stamp);
 free_state:
@@ -526,7 +522,7 @@ int give_check(struct fs *fs, struct give *g)
 	if (!r && kept >= g->next) {
 		/* The previous coordinator's last commits may not have been replicated. */
 		if (g->told > 0)
-			fs->groups->member_dealt(fs->groups->ctx, g->h->member, g->part, g->told);
+			be_member_dealt(fs->host, g->h->member, g->part, g->told);
 		return 0;
 	}
 	if (fs->late == g)

@@ -218,11 +218,16 @@ void relay_take(struct fs *fs, struct relay *r)
 	fs->errors = (struct errors *)r->m->errors;
 }
 
+static struct be_topic *find_topic(void *host, uint64_t serial)
+{
+	return host_topic_by_serial(host, serial);
+}
+
 void relay_keep_receipts(struct fs *fs)
 {
 	if (fs->remote)
-		parts_keep_receipts(fs->parts, fs->relay->m->store, RELAY_STORE_LEN,
-				    fs->topics->by_serial, fs->topics->ctx);
+		parts_keep_receipts(fs->parts, fs->relay->m->store, RELAY_STORE_LEN, find_topic,
+				    fs->host);
 }
 
 static void drop_message(struct relay *r, uint32_t place)
@@ -354,7 +359,7 @@ static bool note_append(struct fs *fs, struct be_partition *p, uint32_t cnt,
 			keep_append(r, a);
 		} else if (end > a->end) {
 			*ret = (struct part_appended){ .offset = a->end,
-						       .timestamp_ms = fs->be.now_ms(fs->be.ctx) };
+						       .timestamp_ms = be_now_ms(fs->host) };
 			return true;
 		} else {
 			a->end = end;
@@ -742,7 +747,7 @@ uint32_t relay_park(struct fs *fs)
 	r->m->parked_top = MAX(r->m->parked_top, place + 1);
 	p->len = message.len;
 	p->append_cnt = 0;
-	p->since_ms = MIN(r->since_ms, fs->be.now_ms(fs->be.ctx));
+	p->since_ms = MIN(r->since_ms, be_now_ms(fs->host));
 	relay_order();
 	p->unique = unique_of(fs);
 	r->place = place;

@@ -174,8 +174,8 @@ static int restore_file(struct resume *re, struct relay_file *f)
 	bool is_deleted, is_gone;
 	int r = 0;
 
-	w.topic = f->topic ? fs->topics->by_serial(fs->topics->ctx, f->topic) : NULL;
-	w.group = f->group ? fs->groups->by_serial(fs->groups->ctx, f->group) : NULL;
+	w.topic = f->topic ? host_topic_by_serial(fs->host, f->topic) : NULL;
+	w.group = f->group ? be_group_by_serial(fs->host, f->group) : NULL;
 	is_deleted = (f->topic && !w.topic) || (f->group && !w.group);
 	is_gone = is_deleted || !find_key(fs, &f->view, &w);
 	if (is_gone)
@@ -213,8 +213,8 @@ static bool find_owners(struct fs *fs, const struct relay_node *n, struct where 
 		w->transaction = dir.transaction;
 		*id = 0;
 	}
-	w->topic = topic ? fs->topics->by_serial(fs->topics->ctx, topic) : NULL;
-	w->group = group ? fs->groups->by_serial(fs->groups->ctx, group) : NULL;
+	w->topic = topic ? host_topic_by_serial(fs->host, topic) : NULL;
+	w->group = group ? be_group_by_serial(fs->host, group) : NULL;
 	return (w->topic || !topic) && (w->group || !group) && find_key(fs, &n->view, w);
 }
 
@@ -316,8 +316,8 @@ int resume(struct fs *fs, struct kernel *k, resume_waits_fn *waits)
 		r = restore_locks(&re);
 	if (!r) {
 		relay_keep_receipts(fs);
-		fs->groups->members_resumed(fs->groups->ctx);
-		fs->be.queues->on_resumed(fs->groups->ctx);
+		be_members_resumed(fs->host);
+		be_queue_on_resumed(fs->host);
 	}
 	/* Replay the in-progress request first, because the next one overwrites its appends. */
 	for (size_t i = 0; !r && i < re.cnt; i++)

@@ -16,7 +16,7 @@ static void put_error(const struct client *c, int err, const char *message)
 	char path[FILES_PATH_LEN];
 
 	snprintf(path, sizeof(path), "%.*s", (int)c->q.path.len, c->q.path.text);
-	errors_put(c->fs->errors, c->fs->be.now_ms(c->fs->be.ctx), err, &who, path, message);
+	errors_put(c->fs->errors, be_now_ms(c->fs->host), err, &who, path, message);
 }
 
 int thin_refuse(struct client *c, int err, const char *message)

@@ -195,8 +195,7 @@ static bool may_search(struct client *c, const struct where *w)
 	struct target t;
 
 	target_of(c->fs, w, &t);
-	return acl_is_allowed(
-		c->fs->be.access->decide(c->fs->be.access->ctx, &who, &t.on, t.search, MAY_SEARCH));
+	return acl_is_allowed(host_decide_caller(c->fs->host, &who, &t.on, t.search, MAY_SEARCH));
 }
 
 /* Looking at a remote partition makes this broker follow it. */

@@ -56,11 +56,10 @@ static int transaction_file_open(struct fs *fs, struct handle *h, const struct w
 	}
 	c->tgid = handle_tgid(h, c->pid);
 	h->is_resumed = transaction_file_is_owner(h) && get_session(fs, &session, &turn);
-	r = h->is_resumed
-		    ? fs->transactions->resume(fs->transactions->ctx, w->transaction->name, session,
-					       turn, c->tgid, &h->transaction)
-		    : fs->transactions->open(fs->transactions->ctx, w->transaction, c,
-					     transaction_file_is_owner(h), &h->transaction, why);
+	r = h->is_resumed ? be_txn_resume(fs->host, w->transaction->name, session, turn, c->tgid,
+					  &h->transaction)
+			  : be_txn_open(w->transaction, c, transaction_file_is_owner(h),
+					&h->transaction, why);
 	if (!r)
 		list_put(&h->transaction->files, &h->of_transaction);
 	return r;
@@ -70,7 +69,7 @@ static int wait_for_shard(void *ctx, struct completion *token)
 {
 	const struct fs *fs = ctx;
 
-	return fs->transactions->wait(fs->transactions->ctx, guest_shard(fs), token);
+	return be_txn_wait(fs->host, guest_shard(fs), token);
 }
 
 static void transaction_file_redo(struct fs_req *req)
@@ -83,9 +82,9 @@ static void transaction_file_close(struct fs *fs, struct handle *h)
 	if (!h->transaction)
 		return;
 	if (transaction_file_is_owner(h))
-		fs->transactions->end(fs->transactions->ctx, h->transaction);
+		be_txn_end(h->transaction);
 	list_remove(&h->of_transaction);
-	fs->transactions->unref(fs->transactions->ctx, h->transaction);
+	be_txn_unref(h->transaction);
 	h->transaction = NULL;
 }
 
@@ -151,8 +150,7 @@ static int resume_session(struct fs *fs, struct handle *h, const struct buf *sav
 		 (const char *)saved->data + sizeof(*f));
 	snprintf(path, sizeof(path), "transactions/%s/control", name);
 	h->path = strdup(path);
-	r = fs->transactions->resume(fs->transactions->ctx, name, f->session, f->turn, f->tgid,
-				     &h->transaction);
+	r = be_txn_resume(fs->host, name, f->session, f->turn, f->tgid, &h->transaction);
 	if (!r)
 		list_put(&h->transaction->files, &h->of_transaction);
 	return r;
@@ -267,10 +265,7 @@ static bool is_redone(struct fs_req *req, struct handle *h, size_t len)
 	if (!f->unique || f->unique != relay_unique(fs, NULL))
 		return false;
 	reply(req, h, len,
-	      fs->transactions->was_committed(fs->transactions->ctx, h->transaction, &f->commit)
-		      ? 0
-		      : -ECONNABORTED,
-	      &why);
+	      be_txn_was_committed(fs->host, h->transaction, &f->commit) ? 0 : -ECONNABORTED, &why);
 	return true;
 }
 
@@ -281,8 +276,7 @@ static bool was_committed(struct fs *fs, const struct handle *h)
 				     .turn = h->transaction->turn,
 				     .number = 1 };
 
-	return h->is_resumed && c.turn &&
-	       fs->transactions->was_committed(fs->transactions->ctx, h->transaction, &c);
+	return h->is_resumed && c.turn && be_txn_was_committed(fs->host, h->transaction, &c);
 }
 
 static void commit(struct fs_req *req, struct handle *h, size_t len)
@@ -300,11 +294,11 @@ static void commit(struct fs_req *req, struct handle *h, size_t len)
 		fs_reply_value(req, len);
 		return;
 	}
-	r = fs->transactions->check(fs->transactions->ctx, h->transaction, &why);
+	r = be_txn_check(h->transaction, &why);
 	if (!r)
 		r = end_tails(fs, h->transaction, &why);
 	if (!r)
-		r = fs->transactions->prepare(fs->transactions->ctx, h->transaction, &c, &why);
+		r = be_txn_prepare(h->transaction, &c, &why);
 	if (r) {
 		reply(req, h, len, r, &why);
 		return;
@@ -314,7 +308,7 @@ static void commit(struct fs_req *req, struct handle *h, size_t len)
 		return;
 	token = &p->done;
 	transaction_file_put(fs, h, &c, relay_unique(fs, NULL));
-	r = fs->transactions->commit(fs->transactions->ctx, h->transaction, &c, token, &why);
+	r = be_txn_commit(h->transaction, &c, token, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, &why);
 }
@@ -329,7 +323,7 @@ static void confirm_abort(struct fs *fs, struct fs_req *req, struct handle *h,
 
 	if (!p)
 		return;
-	r = fs->transactions->confirm(fs->transactions->ctx, h->transaction, &p->done);
+	r = be_txn_confirm(h->transaction, &p->done);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, &p->done, r, &unknown);
 }
@@ -360,14 +354,12 @@ static void command(struct fs *fs, struct fs_req *req, struct handle *h,
 		commit(req, h, wr->len);
 		return;
 	case COMMAND_BEGIN:
-		r = fs->transactions->begin(fs->transactions->ctx, h->transaction, timeout_ms,
-					    &why);
+		r = be_txn_begin(h->transaction, timeout_ms, &why);
 		if (!r)
 			transaction_guard_begin(fs, h);
 		break;
 	case COMMAND_ABORT:
-		r = fs->transactions->abort(fs->transactions->ctx, h->transaction, &caller,
-					    !transaction_file_is_owner(h), &why);
+		r = be_txn_abort(h->transaction, &caller, !transaction_file_is_owner(h), &why);
 		break;
 	}
 	if (!r) {
@@ -387,7 +379,7 @@ int transaction_file_text(struct fs *fs, const struct where *w, struct buf *out)
 	if (remote_has_transactions(fs))
 		return 0;
 	if (w->kind == NODE_TRANSACTION_STATE)
-		return fs->transactions->text(fs->transactions->ctx, w->transaction, out);
+		return be_txn_text(w->transaction, out);
 	if (w->kind == NODE_TRANSACTION_CONTROL)
 		buf_printf(out, "%llu\n", (unsigned long long)w->transaction->current);
 	return buf_err(out);
@@ -442,8 +434,7 @@ static void write_offsets(struct fs *fs, struct fs_req *req, struct handle *h,
 	int r;
 
 	fs_caller(req, &c);
-	r = fs->transactions->offsets(fs->transactions->ctx, h->transaction, h->group, &c, wr->data,
-				      wr->len, &why);
+	r = be_txn_offsets(h->transaction, h->group, &c, wr->data, wr->len, &why);
 	reply(req, h, wr->len, r, &why);
 }
 
@@ -459,7 +450,7 @@ static void write_data(struct fs *fs, struct fs_req *req, struct handle *h,
 		       const struct file_write *wr)
 {
 	struct be_why why = { 0 };
-	int r = fs->transactions->check(fs->transactions->ctx, h->transaction, &why);
+	int r = be_txn_check(h->transaction, &why);
 
 	if (r)
 		reply(req, h, wr->len, r, &why);

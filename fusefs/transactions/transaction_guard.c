@@ -31,8 +31,7 @@ bool transaction_guard_refuses(struct fs_req *req, const struct handle *h, struc
 		return false;
 	/* If the transaction has ended, the commit reports how. A repeated one may have succeeded.
 	 */
-	if (h->transaction ? fs->transactions->check(fs->transactions->ctx, h->transaction,
-						     &(struct be_why){ 0 })
+	if (h->transaction ? be_txn_check(h->transaction, &(struct be_why){ 0 })
 			   : h->is_superseded || fs_is_repeated(fs))
 		return false;
 	if (h->rejected) {

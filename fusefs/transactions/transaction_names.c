@@ -21,7 +21,7 @@ static const struct fixed_name names[] = {
 static int find_id(struct fs *fs, const char *name, uint64_t *ret_id)
 {
 	struct be_transaction *t;
-	int r = fs->transactions->find(fs->transactions->ctx, name, &t);
+	int r = be_txn_find(fs->host, name, &t);
 
 	if (!r)
 		*ret_id = node_dir_id(NODE_TRANSACTION, t->serial);
@@ -41,7 +41,7 @@ static int find_group(struct fs *fs, const struct where *dir, const char *name, 
 {
 	struct where w = { .kind = NODE_TRANSACTION_GROUP, .transaction = dir->transaction };
 
-	w.group = fs->groups->find(fs->groups->ctx, name);
+	w.group = be_group_find(fs->host, name);
 	return w.group ? node_new(fs, &w, NULL, name, ret_id) : -ENOENT;
 }
 
@@ -73,8 +73,8 @@ int transaction_look_up(struct fs *fs, const struct where *dir, const char *name
 	case NODE_TRANSACTION:
 		return ops_find_fixed(fs, dir, names, ARRAY_CNT(names), name, ret_id);
 	case NODE_TRANSACTION_TOPICS:
-		return find_pair(NODE_TRANSACTION_TOPIC, dir,
-				 fs->topics->find(fs->topics->ctx, name), ret_id);
+		return find_pair(NODE_TRANSACTION_TOPIC, dir, host_topic_find(fs->host, name),
+				 ret_id);
 	case NODE_TRANSACTION_OFFSETS:
 		return find_group(fs, dir, name, ret_id);
 	case NODE_TRANSACTION_TOPIC:
@@ -96,8 +96,7 @@ void transaction_list(struct fs_req *req, struct listing *l, const struct where 
 		ops_list_fixed(req, l, w, names, ARRAY_CNT(names));
 	if (w->kind != NODE_TRANSACTIONS)
 		return;
-	for (t = fs->transactions->next(fs->transactions->ctx, shard, ""); t;
-	     t = fs->transactions->next(fs->transactions->ctx, shard, t->name)) {
+	for (t = be_txn_next(fs->host, shard, ""); t; t = be_txn_next(fs->host, shard, t->name)) {
 		struct where dir = { .kind = NODE_TRANSACTION, .transaction = t };
 
 		listing_add_resource(req, l, t->name, &dir);
@@ -116,7 +115,7 @@ static void finish_mkdir(struct fs *fs, struct parked *p, int err, const struct 
 	struct stat st;
 
 	/* The ID may have been deleted again in the meantime. */
-	if (fs->transactions->find(fs->transactions->ctx, p->name, &w.transaction)) {
+	if (be_txn_find(fs->host, p->name, &w.transaction)) {
 		fs_reply_err(p->req, -ENOENT);
 	} else {
 		fs_attr(fs, &w, 0, &st);
@@ -153,7 +152,7 @@ static void wait_durable(struct fs_req *req, const char *name, bool is_mkdir, in
 	p->finish = result ? finish_unchanged : is_mkdir ? finish_mkdir : NULL;
 	p->err = result;
 	snprintf(p->name, sizeof(p->name), "%s", name);
-	r = fs->transactions->sync(fs->transactions->ctx, name, token);
+	r = be_txn_sync(fs->host, name, token);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, NULL);
 }
@@ -171,9 +170,9 @@ void transaction_mkdir(struct fs_req *req, const char *name, mode_t mode)
 		return;
 	}
 	fs_caller(req, &c);
-	r = fs->transactions->create(fs->transactions->ctx, name, &c, mode & 0777, &why);
+	r = be_txn_create(fs->host, name, &c, mode & 0777, &why);
 	if (r == -EINPROGRESS)
-		fs_redo_after(req, fs->producers->begin, fs->producers->ctx);
+		fs_redo_after(req, be_producer_wait, fs->host);
 	else if (!r || (r == -EEXIST && is_replay(fs)))
 		wait_durable(req, name, true, 0);
 	else if (r == -EEXIST && fs_is_from(fs, FROM_GUEST))
@@ -196,10 +195,10 @@ void transaction_rmdir(struct fs_req *req, const char *name)
 		remote_rmdir(req, NODE_TRANSACTIONS);
 		return;
 	}
-	r = fs->transactions->find(fs->transactions->ctx, name, &t);
+	r = be_txn_find(fs->host, name, &t);
 	fs_caller(req, &c);
 	if (!r)
-		r = fs->transactions->delete (fs->transactions->ctx, t, &c, &why);
+		r = be_txn_delete(fs->host, t, &c, &why);
 	else if (is_replay(fs))
 		r = 0;
 	if (!r || (r == -ENOENT && fs_is_from(fs, FROM_GUEST)))

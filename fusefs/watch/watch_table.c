@@ -40,7 +40,7 @@ struct watched_topic *watch_find_topic(struct watches *all, uint64_t serial)
 
 struct be_topic *watch_live_topic(const struct watches *all, uint64_t serial)
 {
-	struct be_topic *t = all->fs->topics->by_serial(all->fs->topics->ctx, serial);
+	struct be_topic *t = host_topic_by_serial(all->fs->host, serial);
 
 	return t && !topic_is_gone(t) ? t : NULL;
 }
@@ -99,7 +99,7 @@ static void unfollow_key(struct watches *all, struct watch *w)
 {
 	part_key_unwatch(&w->records);
 	if (w->part)
-		all->fs->topics->unref(all->fs->topics->ctx, w->part->topic);
+		host_topic_unref(all->fs->host, w->part->topic);
 	w->part = NULL;
 }
 

@@ -24,7 +24,7 @@ static int open_file(struct fs *fs, struct handle *h, const struct where *w, str
 
 	h->priv = f;
 	if (f && h->can_read)
-		fs->be.access->print(fs->be.access->ctx, h->kind - NODE_USERS, &f->text);
+		be_access_print(fs->host, h->kind - NODE_USERS, &f->text);
 	return f ? buf_err(&f->text) : -ENOMEM;
 }
 
@@ -91,8 +91,8 @@ static void write_file(struct fs *fs, struct fs_req *req, struct handle *h,
 		return;
 	p->reply_fh = h->fh;
 	p->finish = finish_write;
-	r = fs->be.access->write(fs->be.access->ctx, h->kind - NODE_USERS, h->uid, text,
-				 f->line_cnt + 1, &p->done, &why);
+	r = be_access_write(fs->host, h->kind - NODE_USERS, h->uid, text, f->line_cnt + 1, &p->done,
+			    &why);
 	for (size_t i = 0; i < text.len; i++)
 		f->line_cnt += text.text[i] == '\n';
 	if (r != -EINPROGRESS)

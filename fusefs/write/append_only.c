@@ -111,7 +111,7 @@ static bool may_omit_append(struct fs_req *req)
 	const int32_t tid = req->caller.pid;
 	const struct thin_request *thin = caller_thin_mount(tid);
 
-	if (!fs->topics->requires_append(fs->topics->ctx))
+	if (!be_requires_append(fs->host))
 		return true;
 	if (thin)
 		return thin->op == THIN_REOPEN;

@@ -136,8 +136,7 @@ static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 		*ret_part = part_of_key(t, r);
 	if (topic_check_home(t, *ret_part, r, why))
 		return -EINVAL;
-	err = batch_check_time(t, fs->be.now_ms(fs->be.ctx), j->timestamp_ms, j->is_loose_time,
-			       why);
+	err = batch_check_time(t, be_now_ms(fs->host), j->timestamp_ms, j->is_loose_time, why);
 	return err ? err : batch_check_value(t, r, why);
 }
 
@@ -228,8 +227,7 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 	int r = 0;
 
 	if (h->transaction)
-		return fs->transactions->append(fs->transactions->ctx, h->transaction, p, recs, cnt,
-						n, why);
+		return be_txn_append(h->transaction, p, recs, cnt, n, why);
 	/* A numbered append is safe to repeat after a restart, so the relay need not know it. */
 	if (is_conditional(h))
 		r = conditional_append(fs, h, recs, cnt, &done, why);
@@ -255,9 +253,7 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b,
 		       struct be_why *why)
 {
-	int r = h->transaction ? fs->transactions->room(fs->transactions->ctx, h->transaction,
-							b->recs, b->cnt, why)
-			       : 0;
+	int r = h->transaction ? be_txn_room(h->transaction, b->recs, b->cnt, why) : 0;
 	/* A retry is acknowledged even if new records would be rejected. So is a replay that the
 	 * previous process has begun to store. */
 	bool is_retry =
@@ -440,7 +436,7 @@ int batch_append_delayed(struct fs *fs, struct handle *h, const char *data, size
 		return r;
 	/* The clock is rounded down, and a record must not be early. */
 	snprintf(due, sizeof(due), "%lld",
-		 (long long)fs->be.now_ms(fs->be.ctx) + delay_ms + (delay_ms > 0));
+		 (long long)be_now_ms(fs->host) + delay_ms + (delay_ms > 0));
 	record_header_put(&header, RECORD_DELIVER_AT, strlen(RECORD_DELIVER_AT), due,
 			  (uint32_t)strlen(due));
 	model.headers = header.data;
@@ -602,7 +598,7 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 		if (!r && rec->key_len == RECORD_NULL)
 			r = produce_check_keyless(h->topic, why);
 		if (!r)
-			r = batch_check_time(h->topic, fs->be.now_ms(fs->be.ctx), rec->timestamp_ms,
+			r = batch_check_time(h->topic, be_now_ms(fs->host), rec->timestamp_ms,
 					     is_new, why);
 		if (!r && h->part)
 			r = topic_check_home(h->topic, h->part->number, rec, why);

@@ -32,10 +32,9 @@ static void write_control(struct fs *fs, struct fs_req *req, struct handle *h,
 	token = &p->done;
 	fs_caller(req, &c);
 	if (h->kind == NODE_CONFIG)
-		r = fs->topics->config(fs->topics->ctx, h->topic, &c, wr->data, wr->len, token,
-				       &why);
+		r = be_topic_config(fs->host, h->topic, &c, wr->data, wr->len, token, &why);
 	else
-		r = fs->be.cluster_control(fs->be.ctx, &c, wr->data, wr->len, token, &why);
+		r = be_cluster_control(fs->host, &c, wr->data, wr->len, token, &why);
 	if (r == -EAGAIN) {
 		unpark(fs, p);
 		fs_redo(req);

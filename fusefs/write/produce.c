@@ -128,8 +128,7 @@ static int append_lines(struct fs *fs, struct handle *h, struct be_partition *p,
 	int r;
 
 	if (h->transaction)
-		return fs->transactions->append_lines(fs->transactions->ctx, h->transaction, p, iov,
-						      iov_cnt, cnt, why);
+		return be_txn_append_lines(h->transaction, p, iov, iov_cnt, cnt, why);
 	r = relay_append(fs, p, &what, NULL, &done, why);
 	if (r)
 		return r;

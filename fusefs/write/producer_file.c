@@ -48,7 +48,7 @@ static int size_of(struct fs *fs, struct be_topic *t, const char *name, struct b
 {
 	struct producer_name parsed;
 
-	return fs->producers->size(fs->producers->ctx, t, parse_name(name, &parsed), ret, why);
+	return be_producer_size(fs->host, t, parse_name(name, &parsed), ret, why);
 }
 
 int producer_file_look_up(struct fs *fs, const struct where *dir, const char *name,
@@ -90,9 +90,9 @@ void producer_file_list(struct fs_req *req, struct listing *l, const struct wher
 	const struct fs *fs = req->fs;
 	struct node n = { 0 };
 	struct where file = { .kind = NODE_PRODUCER, .topic = w->topic, .node = &n };
-	const char *name = fs->producers->next(fs->producers->ctx, w->topic, "");
+	const char *name = be_producer_next(fs->host, w->topic, "");
 
-	for (; name; name = fs->producers->next(fs->producers->ctx, w->topic, name)) {
+	for (; name; name = be_producer_next(fs->host, w->topic, name)) {
 		n.name = (char *)(uintptr_t)name;
 		ops_list_name(req, l, name, node_ino(&file), false);
 	}
@@ -168,9 +168,9 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 	struct producer_name name;
 	const char *id = parse_name(h->name, &name);
 	const bool writes = h->can_write && !name.is_control;
-	int r = f ? fs->producers->open(fs->producers->ctx, h->topic, id, writes && !is_stale,
-					session | (is_untrusted ? BE_SESSION_UNTRUSTED : 0), &f->p,
-					why)
+	int r = f ? be_producer_open(fs->host, h->topic, id, writes && !is_stale,
+				     session | (is_untrusted ? BE_SESSION_UNTRUSTED : 0), &f->p,
+				     why)
 		  : -ENOMEM;
 
 	if (r) {
@@ -208,8 +208,7 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct sa
 	close_sync_resume(h, &saved->opener);
 	r = saved->bytes.len < 4 * sizeof(uint64_t)
 		    ? -ESTALE
-		    : fs->producers->resume(fs->producers->ctx, h->topic, id, le64_load(kept + 24),
-					    &f->p);
+		    : be_producer_resume(fs->host, h->topic, id, le64_load(kept + 24), &f->p);
 	if (r) {
 		free(f);
 		return r;
@@ -239,7 +238,7 @@ void producer_file_redo(struct fs_req *req)
 {
 	const struct fs *fs = req->fs;
 
-	fs_redo_after(req, fs->producers->begin, fs->producers->ctx);
+	fs_redo_after(req, be_producer_wait, fs->host);
 }
 
 /* Retries or fails a write. A signal does not interrupt a write that has begun to store data. */
@@ -248,7 +247,7 @@ static void refuse(struct fs_req *req, int err, struct handle *h, const struct b
 	const struct fs *fs = req->fs;
 
 	if (err == -EINPROGRESS)
-		fs_redo_begun(req, fs->producers->begin, fs->producers->ctx);
+		fs_redo_begun(req, be_producer_wait, fs->host);
 	else if (err == -EAGAIN)
 		fs_redo(req);
 	else
@@ -263,7 +262,7 @@ static void producer_file_close(struct fs *fs, struct handle *h)
 	if (!f)
 		return;
 	f->p->file_cnt--;
-	fs->producers->close(fs->producers->ctx, f->p);
+	be_producer_close(f->p);
 	free(f);
 }
 
@@ -284,7 +283,7 @@ static void wait_durable(struct fs *fs, struct parked *p)
 	struct producer_file *f = p->h->priv;
 	const struct be_producer *producer = f->p;
 	const struct be_topic *t = p->h->topic;
-	uint64_t pos = fs->producers->begin_sync(fs->producers->ctx, f->p);
+	uint64_t pos = be_producer_begin_sync(f->p);
 
 	f->fs = fs;
 	if (!f->sync_cnt++)
@@ -310,7 +309,7 @@ static void producer_file_synced(struct handle *h, int err)
 	if (err || handle_is_gone(h))
 		return;
 	f->synced_pos = f->syncing_pos;
-	f->fs->producers->on_synced(f->fs->producers->ctx, f->p, f->synced_pos, false);
+	be_producer_on_synced(f->p, f->synced_pos, false);
 }
 
 /* The position of an O_APPEND write. A replay keeps its position, since some may be stored. */
@@ -336,8 +335,7 @@ static int write_some(struct fs *fs, struct handle *h, const char *data, size_t 
 	if (flags & O_APPEND)
 		pos = place(fs, h, relay_unique(fs, NULL));
 	f->p->skip_end = f->skip_end;
-	r = fs->producers->write(fs->producers->ctx, f->p, f->session, pos, data, len, ret_len,
-				 why);
+	r = be_producer_write(f->p, f->session, pos, data, len, ret_len, why);
 	if (r == -ENOMEM && flags & O_APPEND)
 		file_memory_note_refusal(h, (struct word){ data, len });
 	return r;
@@ -404,8 +402,8 @@ static void write_command(struct fs *fs, struct fs_req *req, struct handle *h,
 		return;
 	r = fund_fill() ?: open_again(h, &why);
 	if (!r)
-		r = deletes ? fs->producers->remove(fs->producers->ctx, f->p, &why)
-			    : fs->producers->start(fs->producers->ctx, f->p, size, &why);
+		r = deletes ? be_producer_remove(f->p, &why)
+			    : be_producer_start(fs->host, f->p, size, &why);
 	if (r) {
 		unpark(fs, p);
 		refuse(req, r, h, &why);
@@ -480,7 +478,7 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 		return false;
 	if (flags & O_APPEND)
 		pos = place(fs, h, fs->relay ? unique : 0);
-	if (!fs->producers->append(fs->producers->ctx, f->p, f->session, pos, data, len))
+	if (!be_producer_append(f->p, f->session, pos, data, len))
 		return false;
 	fs->writes++;
 	return true;
@@ -495,7 +493,7 @@ static void check_size(struct fs *fs, struct fs_req *req, struct handle *h)
 	struct be_producer now;
 	int r = size_of(fs, h->topic, h->name, &now, &why);
 
-	fs->producers->on_synced(fs->producers->ctx, f->p, f->synced_pos, true);
+	be_producer_on_synced(f->p, f->synced_pos, true);
 	if (r)
 		refuse(req, r, h, &why);
 	else if (now.size < size)

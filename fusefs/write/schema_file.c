@@ -84,7 +84,7 @@ static bool find_deleted(struct fs *fs, const char *name, struct be_subject *ret
 	uint64_t serial = *name++ == '@' ? take_number(&name, 19) : 0;
 
 	return serial && (!*name || (*name == '.' && is_view(name + 1))) &&
-	       fs->schemas->schema_deleted_from(fs->schemas->ctx, serial, ret_subject, ret) &&
+	       be_schema_deleted_from(fs->host, serial, ret_subject, ret) &&
 	       ret_subject->serial == serial && (!*name || has_suffix(ret, name + 1));
 }
 
@@ -103,9 +103,8 @@ static const char *split(const char *path, struct version_name *ret)
 static bool find_version(struct fs *fs, const char *subject, const struct version_name *v,
 			 struct be_schema *ret)
 {
-	return fs->schemas->schema_from(fs->schemas->ctx, subject, v->version, ret) &&
-	       ret->version == v->version && (!v->id || v->id == ret->id) &&
-	       has_suffix(ret, v->format);
+	return be_schema_from(fs->host, subject, v->version, ret) && ret->version == v->version &&
+	       (!v->id || v->id == ret->id) && has_suffix(ret, v->format);
 }
 
 static int new_node(struct fs *fs, const char *subject, const char *name, enum node_kind kind,
@@ -132,7 +131,7 @@ int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name
 	     find_deleted(fs, name, &s, &schema)))
 		return node_new(fs, &(struct where){ .kind = NODE_SCHEMA }, NULL, name, ret_id);
 	if (dir->kind == NODE_SCHEMAS) {
-		if (!fs->schemas->subject_find(fs->schemas->ctx, name, &s))
+		if (!be_subject_find(fs->host, name, &s))
 			return -ENOENT;
 		*ret_id = node_dir_id(NODE_SUBJECT, s.serial);
 		return 0;
@@ -163,12 +162,11 @@ void schema_file_list(struct fs_req *req, struct listing *l, const struct where 
 	char name[16];
 
 	if (w->kind == NODE_SCHEMAS) {
-		for (uint32_t i = 0; fs->schemas->subject_at(fs->schemas->ctx, i, &dir.subject);
-		     i++)
+		for (uint32_t i = 0; be_subject_at(fs->host, i, &dir.subject); i++)
 			listing_add_resource(req, l, dir.subject.name, &dir);
 		return;
 	}
-	while (fs->schemas->schema_from(fs->schemas->ctx, w->subject.name, s.version + 1, &s)) {
+	while (be_schema_from(fs->host, w->subject.name, s.version + 1, &s)) {
 		snprintf(name, sizeof(name), "%u", s.version);
 		list_file(req, l, w->subject.name, name, NODE_SCHEMA);
 	}
@@ -206,7 +204,7 @@ bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
 		const char *name = split(w->node->name, &v);
 
 		/* The subject may have been deleted since the lookup. */
-		if (!fs->schemas->subject_find(fs->schemas->ctx, v.subject, &s))
+		if (!be_subject_find(fs->host, v.subject, &s))
 			s = (struct be_subject){ .name = "", .mode = 0444 };
 		if (parse_version(name, &v) && find_version(fs, v.subject, &v, &schema))
 			s.changed_ms = schema.created_ms;
@@ -242,7 +240,7 @@ static uint32_t next_version(struct fs *fs, const char *subject)
 {
 	struct be_schema s = { 0 };
 
-	while (fs->schemas->schema_from(fs->schemas->ctx, subject, s.version + 1, &s))
+	while (be_schema_from(fs->host, subject, s.version + 1, &s))
 		continue;
 	return s.version + 1;
 }
@@ -287,7 +285,7 @@ static int fill_version(struct fs *fs, const struct be_schema *schema, const cha
 	else if (suffix && is_view(suffix + 1))
 		view = strcmp(suffix + 1, "references") ? BE_SCHEMA_DESCRIPTOR
 							: BE_SCHEMA_REFERENCES;
-	return fs->schemas->schema_print(fs->schemas->ctx, schema, view, out);
+	return be_schema_print(fs->host, schema, view, out);
 }
 
 int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
@@ -298,9 +296,9 @@ int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
 	struct be_schema schema;
 
 	if (w->kind == NODE_SUBJECT_CONFIG)
-		return fs->schemas->subject_text(fs->schemas->ctx, v.subject, out);
+		return be_subject_text(fs->host, v.subject, out);
 	if (!strcmp(name, SCHEMA_DELETED_LIST))
-		return fs->schemas->deleted_text(fs->schemas->ctx, out);
+		return be_schema_deleted_text(fs->host, out);
 	if (!strcmp(name, QUERY))
 		return 0;
 	if (find_deleted(fs, name, &deleted, &schema) ||
@@ -354,14 +352,12 @@ void schema_file_unlink(struct fs_req *req, const struct where *dir, const char 
 	token = &p->done;
 	fs_caller(req, &c);
 	if (is_deleted)
-		r = fs->schemas->schema_purge(fs->schemas->ctx, c.uid, deleted.name, deleted.serial,
-					      token, &why);
+		r = be_schema_purge(fs->host, c.uid, deleted.name, deleted.serial, token, &why);
 	else if (is_config)
-		r = fs->schemas->subject_config(fs->schemas->ctx, c.uid, subject, NULL, 0, token,
-						&why);
+		r = be_subject_config(fs->host, c.uid, subject, NULL, 0, token, &why);
 	else
-		r = fs->schemas->schema_delete(fs->schemas->ctx, c.uid, subject, v.version,
-					       !strcmp(v.format, "purge"), token, &why);
+		r = be_schema_delete(fs->host, c.uid, subject, v.version,
+				     !strcmp(v.format, "purge"), token, &why);
 	if (r != -EINPROGRESS)
 		fs_on_done(fs, token, r, &why);
 }
@@ -499,8 +495,8 @@ static int submit(struct fs *fs, struct fs_req *req, struct handle *h, struct co
 	if (r)
 		return r == -EMSGSIZE ? refuse_length(why) : r;
 	if (!strcmp(v.format, "check"))
-		return fs->schemas->schema_check(fs->schemas->ctx, &sent, why);
-	return fs->schemas->schema_put(fs->schemas->ctx, &sent, token, why);
+		return be_schema_check(fs->host, &sent, why);
+	return be_schema_put(fs->host, &sent, token, why);
 }
 
 /* The process that makes the current WRITE or FLUSH, or 0. A hidden one gets a negative number from
@@ -524,8 +520,8 @@ static int put(struct fs *fs, struct fs_req *req, struct handle *h, const struct
 
 	split(h->name, &v);
 	if (h->kind == NODE_SUBJECT_CONFIG)
-		return fs->schemas->subject_config(fs->schemas->ctx, h->uid, v.subject, wr->data,
-						   wr->len, token, why);
+		return be_subject_config(fs->host, h->uid, v.subject, wr->data, wr->len, token,
+					 why);
 	t = written_of(h);
 	r = add(fs, t, wr->data, wr->len, why);
 	if (!r && strcmp(h->name, QUERY) != 0 &&
@@ -663,9 +659,9 @@ static int run_query(struct fs *fs, struct fs_req *req, struct word text, struct
 	if (r)
 		return r == -EMSGSIZE ? refuse_length(why) : r;
 	if (word_is(verb, "lookup"))
-		r = fs->schemas->schema_look_up(fs->schemas->ctx, &sent, with_deleted, out, why);
+		r = be_schema_look_up(fs->host, &sent, with_deleted, out, why);
 	else
-		r = fs->schemas->schema_check(fs->schemas->ctx, &sent, why);
+		r = be_schema_check(fs->host, &sent, why);
 	return r == -ENODATA ? -EBADMSG : r;
 }
 

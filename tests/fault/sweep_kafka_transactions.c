@@ -70,7 +70,7 @@ struct run {
 
 static struct be_topic *topic(const struct run *r, const char *name)
 {
-	return r->m.fs->topics->find(r->m.fs->topics->ctx, name);
+	return host_topic_find(r->m.fs->host, name);
 }
 
 /* ---- Checks ---- */
@@ -98,16 +98,15 @@ static unsigned count(const struct run *r, const char *name, unsigned each)
 
 static void check(struct run *r)
 {
-	const struct group_backend *groups = r->m.fs->groups;
-	struct be_group *g = groups->find(groups->ctx, "g");
+	struct be_group *g = be_group_find(r->m.fs->host, "g");
 	struct buf text = { 0 };
 	struct be_why why;
 
 	assert_int_equal(count(r, "a", A_CNT), r->committed);
 	assert_int_equal(count(r, "b", 1), r->committed);
 	if (g)
-		assert_int_equal(groups->offset_text(groups->ctx, g, topic(r, "a"), 0, &text, &why),
-				 0);
+		assert_int_equal(
+			be_group_offset_text(r->m.fs->host, g, topic(r, "a"), 0, &text, &why), 0);
 	/* "0 NUMBER\n" */
 	assert_int_equal(text.len ? text.data[2] - '0' : 0, r->committed);
 	buf_fini(&text);
@@ -188,7 +187,7 @@ static void send(struct run *r)
 					[STEP_B] = API_PRODUCE,
 					[STEP_OFFSETS] = API_TXN_OFFSET_COMMIT,
 					[STEP_COMMIT] = API_END_TXN };
-	struct broker *b = r->m.fs->be.ctx;
+	struct broker *b = broker_of(r->m.fs->host);
 	struct buf request = { 0 };
 	struct call q = { .key = keys[r->step], .out = &request };
 
@@ -247,8 +246,8 @@ static bool has_topic(struct run *r, const char *name)
 {
 	struct be_why why;
 
-	if (!topic(r, name) && !r->m.fs->topics->create(r->m.fs->topics->ctx, name,
-							&(struct be_caller){ 0 }, 0755, NULL, &why))
+	if (!topic(r, name) &&
+	    !be_topic_create(r->m.fs->host, name, &(struct be_caller){ 0 }, 0755, NULL, &why))
 		fail_msg("the topic is created without a wait");
 	return topic(r, name);
 }

@@ -87,7 +87,7 @@ struct run {
 
 static struct be_topic *topic(const struct run *r, const char *name)
 {
-	return r->m.fs->topics->find(r->m.fs->topics->ctx, name);
+	return host_topic_find(r->m.fs->host, name);
 }
 
 /* Counts a topic's records, which must be 1, 2, 3, ... Returns -EAGAIN during log recovery. */
@@ -119,14 +119,14 @@ static int count(const struct run *r, const char *name)
 
 static int committed(const struct run *r)
 {
-	const struct backend *be = &r->m.fs->be;
-	struct be_group *g = be->groups->find(be->groups->ctx, "g");
+	struct host *host = r->m.fs->host;
+	struct be_group *g = be_group_find(host, "g");
 	struct be_why why;
 	struct buf text;
 	int n;
 
 	buf_init(&text);
-	n = be->groups->offset_text(be->groups->ctx, g, topic(r, "in"), 0, &text, &why);
+	n = be_group_offset_text(host, g, topic(r, "in"), 0, &text, &why);
 	buf_put_u8(&text, 0);
 	n = n ? n : (int)strtol((const char *)text.data, NULL, 10);
 	buf_fini(&text);
@@ -150,10 +150,10 @@ static bool check(struct run *r)
 
 static uint64_t node_of(const struct run *r, enum dir dir)
 {
-	const struct backend *be = &r->m.fs->be;
+	struct host *host = r->m.fs->host;
 	struct be_transaction *id = NULL;
 
-	if (dir >= OF_ID && be->transactions->find(be->transactions->ctx, "x", &id))
+	if (dir >= OF_ID && be_txn_find(host, "x", &id))
 		fail_msg("the transactional id is gone");
 	switch (dir) {
 	case TOPICS:
@@ -163,7 +163,7 @@ static uint64_t node_of(const struct run *r, enum dir dir)
 	case IDS:
 		return NODE_TRANSACTIONS;
 	case OF_GROUP:
-		return node_dir_id(NODE_GROUP, be->groups->find(be->groups->ctx, "g")->serial);
+		return node_dir_id(NODE_GROUP, be_group_find(host, "g")->serial);
 	case OF_IN:
 		return node_dir_id(NODE_TOPIC, topic(r, "in")->serial);
 	case OF_ID:

@@ -213,8 +213,8 @@ static void test_lock_at_a_stop(void **state)
 
 static uint32_t open_cnt(const struct turns *t)
 {
-	const struct backend *be = &t->m.fs->be;
-	struct be_topic *topic = be->topics->find(be->topics->ctx, "t");
+	struct host *host = t->m.fs->host;
+	struct be_topic *topic = host_topic_find(host, "t");
 	uint32_t cnt = 0;
 
 	for (uint32_t i = 0; topic && i < topic->part_cnt; i++)
@@ -225,7 +225,7 @@ static uint32_t open_cnt(const struct turns *t)
 static bool next_of_growth(void *ctx)
 {
 	struct turns *t = ctx;
-	const struct broker *broker = t->m.fs->be.ctx;
+	const struct broker *broker = broker_of(t->m.fs->host);
 	uint32_t before = t->open_cnt;
 
 	t->open_cnt = open_cnt(t);
@@ -425,9 +425,9 @@ static void test_answers_without_memory(void **state)
 
 static int64_t end_of_log(const struct turns *t)
 {
-	const struct backend *be = &t->m.fs->be;
+	struct host *host = t->m.fs->host;
 
-	return part_view(be->topics->find(be->topics->ctx, "t")->parts[0])->end;
+	return part_view(host_topic_find(host, "t")->parts[0])->end;
 }
 
 static bool next_of_synced(void *ctx)

@@ -215,7 +215,7 @@ static void answered(void *ctx, uint64_t unique, int err, const void *data, size
 
 static bool has_ring(const struct player *p)
 {
-	const struct host *b = p->m.fs->be.ctx;
+	const struct host *b = p->m.fs->host;
 	struct store_stats stats;
 
 	store_stats(b->store, &stats);

@@ -193,7 +193,7 @@ static void offsets_expire_unless_the_group_keeps_them(struct program *p)
 	UNTIL(p, program_tell(p, NODE_GROUPS, "g/seek", "in 0 1\n") >= 0);
 	/* No setting accepts this value. */
 	for (unsigned i = 0; i < BROKERS; i++) {
-		struct host *host = p->c->fleet.v[i].m.fs->be.ctx;
+		struct host *host = p->c->fleet.v[i].m.fs->host;
 
 		host->config.offsets_retention_minutes = 0;
 	}

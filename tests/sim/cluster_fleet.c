@@ -35,11 +35,11 @@ static void name_of(unsigned number, char ret[16])
 
 static unsigned count(const struct maker *m)
 {
-	const struct backend *be = &m->b->m.fs->be;
+	struct host *host = m->b->m.fs->host;
 	unsigned cnt = 0;
 	char name[16];
 
-	for (name_of(cnt, name); be->topics->find(be->topics->ctx, name); name_of(cnt, name))
+	for (name_of(cnt, name); host_topic_find(host, name); name_of(cnt, name))
 		cnt++;
 	return cnt;
 }

@@ -616,7 +616,7 @@ static void kafka_coordinator_crashes_while_it_copies(struct program *p)
 static void kafka_epoch_is_exhausted(struct program *p)
 {
 	struct transact_client k, retry;
-	const struct host *host = p->c->fleet.v[start_kafka(p, &k)].m.fs->be.ctx;
+	const struct host *host = p->c->fleet.v[start_kafka(p, &k)].m.fs->host;
 	int64_t first = k.producer;
 
 	txn_find(transactions_for(host, k.id), k.id)->producer->s.epoch = k.epoch = INT16_MAX - 2;

@@ -131,7 +131,7 @@ static bool has_own_coordinators(struct simcluster *c)
 static bool is_switching(struct simcluster *c)
 {
 	for (unsigned i = 0; i < c->cnt; i++) {
-		const struct host *host = c->fleet.v[i].m.fs->be.ctx;
+		const struct host *host = c->fleet.v[i].m.fs->host;
 
 		if (host->transactions->change.step != SWITCH_NONE)
 			return true;

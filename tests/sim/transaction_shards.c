@@ -25,7 +25,7 @@ static unsigned coordinator_of(struct simcluster *c, const char *id)
 static struct host *host_of(struct simcluster *c, unsigned broker)
 {
 	return broker < c->cnt && c->fleet.v[broker].is_up && c->fleet.v[broker].m.fs
-		       ? c->fleet.v[broker].m.fs->be.ctx
+		       ? c->fleet.v[broker].m.fs->host
 		       : NULL;
 }
 

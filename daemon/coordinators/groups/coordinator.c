@@ -9,24 +9,24 @@
 
 /* ---- Which groups there are ---- */
 
-static struct be_group *find(void *ctx, const char *name)
+struct be_group *be_group_find(struct host *host, const char *name)
 {
-	struct coord_group *g = coord_find(coordinator_of(ctx), name);
+	struct coord_group *g = coord_find(host->groups, name);
 
 	return g ? &g->be : NULL;
 }
 
-static struct be_group *by_serial(void *ctx, uint64_t serial)
+struct be_group *be_group_by_serial(struct host *host, uint64_t serial)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct coord_group *g = serials_find(&c->by_serial, serial);
 
 	return g ? &g->be : NULL;
 }
 
-static struct be_group *next(void *ctx, const char *after)
+struct be_group *be_group_next(struct host *host, const char *after)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	uint32_t i = coord_position(c, after);
 
 	if (i < c->group_cnt && !strcmp(c->groups[i]->be.name, after))
@@ -65,9 +65,9 @@ void coordinator_unref(struct coordinator *c, struct be_group *g)
 	coord_unref(c, coord_group_of(g));
 }
 
-static void unref(void *ctx, struct be_group *bg)
+void be_group_unref(struct host *host, struct be_group *bg)
 {
-	coord_unref(coordinator_of(ctx), coord_group_of(bg));
+	coord_unref(host->groups, coord_group_of(bg));
 }
 
 static_assert(BE_COMMIT_NEXT_READ + COMMIT_SHELL == BE_COMMIT_SHELL, "the same order");
@@ -375,10 +375,10 @@ void coord_wait_free(struct coordinator *c, struct coord_wait *w)
 	free(w);
 }
 
-static int create(void *ctx, const char *name, const struct be_caller *caller, uint32_t mode,
-		  struct completion *token, struct be_why *why)
+int be_group_create(struct host *host, const char *name, const struct be_caller *caller,
+		    uint32_t mode, struct completion *token, struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct coord_wait *w;
 	int r;
 
@@ -405,10 +405,10 @@ static int create(void *ctx, const char *name, const struct be_caller *caller, u
 	return r;
 }
 
-static int delete (void *ctx, struct be_group *g, const struct be_caller *caller,
-		   struct completion *token, struct be_why *why)
+int be_group_delete(struct host *host, struct be_group *g, const struct be_caller *caller,
+		    struct completion *token, struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_DELETE,
 				    .actor = metadata_actor_of(caller->uid) };
 	/* Only the coordinator knows whether it has members. */
@@ -416,22 +416,22 @@ static int delete (void *ctx, struct be_group *g, const struct be_caller *caller
 
 	if (r)
 		return r;
-	if (host_check_caller(ctx, caller, ACL_OBJECT(ACL_GROUP, g), ACL_DELETE, MAY_OWN, why))
+	if (host_check_caller(host, caller, ACL_OBJECT(ACL_GROUP, g), ACL_DELETE, MAY_OWN, why))
 		return -EACCES;
 	memcpy(cmd.group_id, g->id, 16);
-	return coord_check_empty(ctx, g, why) ?: host_propose(c->host, &cmd, token, why);
+	return be_group_check_empty(host, g, why) ?: host_propose(c->host, &cmd, token, why);
 }
 
-static int set_config(void *ctx, struct be_group *g, const struct be_caller *caller,
-		      const char *text, size_t len, struct completion *token, struct be_why *why)
+int be_group_config(struct host *host, struct be_group *g, const struct be_caller *caller,
+		    const char *text, size_t len, struct completion *token, struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_CONFIG,
 				    .actor = metadata_actor_of(caller->uid) };
 	char sentence[SENTENCE_MAX] = "";
 	int r;
 
-	if (host_check_caller(ctx, caller, ACL_OBJECT(ACL_GROUP, g), ACL_ALTER_CONFIGS, MAY_OWN,
+	if (host_check_caller(host, caller, ACL_OBJECT(ACL_GROUP, g), ACL_ALTER_CONFIGS, MAY_OWN,
 			      why))
 		return -EACCES;
 	r = group_config_parse(text, len, cmd.group_changes, &cmd.group_change_cnt, sentence);
@@ -447,8 +447,8 @@ static int set_config(void *ctx, struct be_group *g, const struct be_caller *cal
 	return r ? r : host_propose(c->host, &cmd, token, why);
 }
 
-static int set_perm(void *ctx, struct be_group *g, const struct be_caller *caller,
-		    const struct be_perm *perm, struct completion *token, struct be_why *why)
+int be_group_perm(struct host *host, struct be_group *g, const struct be_caller *caller,
+		  const struct be_perm *perm, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_PERMS,
 				    .actor = metadata_actor_of(caller->uid),
@@ -461,7 +461,7 @@ static int set_perm(void *ctx, struct be_group *g, const struct be_caller *calle
 		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
 			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
 	memcpy(cmd.group_id, g->id, 16);
-	return host_propose(ctx, &cmd, token, why);
+	return host_propose(host, &cmd, token, why);
 }
 
 /* ---- Topics ---- */
@@ -560,8 +560,8 @@ void coord_retry_rejects(struct coordinator *c)
 		int r;
 
 		c->late_ms = w->late_ms;
-		r = coord_write(c->host, &w->g->be, w->file, &w->caller, w->topic, w->partition,
-				w->text, w->len, token, &why);
+		r = be_group_write(c->host, &w->g->be, w->file, &w->caller, w->topic, w->partition,
+				   w->text, w->len, token, &why);
 		c->late_ms = 0;
 		coord_wait_free(c, w);
 		if (r != -EINPROGRESS)
@@ -673,24 +673,6 @@ static void on_retry(struct timer *t)
 }
 
 /* ---- Begin and end ---- */
-
-void coordinator_backend(struct group_backend *ret)
-{
-	ret->shard_cnt = coord_shard_cnt;
-	ret->node = coordinator_node;
-	ret->find = find;
-	ret->by_serial = by_serial;
-	ret->next = next;
-	ret->unref = unref;
-	ret->create = create;
-	ret->delete = delete;
-	ret->config = set_config;
-	ret->perm = set_perm;
-	coord_members_backend(ret);
-	coord_begin_backend(ret);
-	coord_offsets_backend(ret);
-	coord_texts_backend(ret);
-}
 
 int coordinator_open(struct host *host, bool clean, const struct queue_hooks *hooks,
 		     struct coordinator **ret, char *sentence)

@@ -40,9 +40,7 @@ MUST_CHECK int coordinator_open(struct host *host, bool clean, const struct queu
 /* In a cluster: finds out whether this broker coordinates the groups, and takes them up, or gives
  * them up. Blocking where it takes them up. */
 void coordinator_place(struct coordinator *c);
-/* The coordinator of a shard or of a group, or 0 if there is none at the moment. Each shard also
- * has a share of the transactional ids. */
-uint32_t coordinator_node(void *ctx, uint32_t shard, bool is_asked);
+/* The coordinator of a group, or 0 if there is none at the moment. */
 uint32_t coordinator_node_of(const struct coordinator *c, const struct be_group *g);
 /* Accepts NULL. */
 uint32_t coordinator_shard_cnt(const struct coordinator *c);
@@ -64,8 +62,6 @@ void coordinator_on_unfinished(struct coordinator *c, uint32_t node, const void 
 int64_t coordinator_retained_from(void *ctx, const uint8_t topic_id[16], uint32_t partition);
 /* Takes NULL. */
 void coordinator_free(struct coordinator *c);
-/* Fills the part of the table that is about groups. */
-void coordinator_backend(struct group_backend *ret);
 
 /*
  * Offsets that a transaction commits, with the same lines as `commit`; while the group has members

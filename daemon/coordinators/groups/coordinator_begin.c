@@ -163,10 +163,10 @@ static int pin_start(struct coordinator *c, struct be_member *m, struct be_parti
 	return coord_write_offsets(c, m->g, &o, 1);
 }
 
-static int position(void *ctx, struct be_member *m, struct be_partition *p, int64_t *ret_offset,
-		    struct be_why *why)
+int be_member_position(struct host *host, struct be_member *m, struct be_partition *p,
+		       int64_t *ret_offset, struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	const struct group_offset *o;
 	int64_t start, end;
 	int r = access_topic(c, m, p->topic, why);
@@ -248,9 +248,10 @@ static bool needs_reset(struct coordinator *c, const struct coord_group *g, stru
 	return group_settings(g->core)->reset == GROUP_RESET_NONE;
 }
 
-static void resumes(void *ctx, struct be_member *m, struct be_partition *p, struct be_why *why)
+void be_member_resumes(struct host *host, struct be_member *m, struct be_partition *p,
+		       struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct be_topic *t = p->topic;
 	struct group_offset *offsets = malloc(t->part_cnt * sizeof(*offsets));
 	uint32_t cnt = 0, others = 0;
@@ -278,9 +279,9 @@ static void resumes(void *ctx, struct be_member *m, struct be_partition *p, stru
 			 "; the same applies to %u other partitions of the topic", others);
 }
 
-static void drained(void *ctx, struct be_member *m, struct be_partition *p, int64_t off)
+void be_member_drained(struct host *host, struct be_member *m, struct be_partition *p, int64_t off)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	const struct group_offset *now = group_offset_find(m->g->core, p->topic->id, p->number);
 	struct group_offset o;
 	int r;
@@ -293,13 +294,6 @@ static void drained(void *ctx, struct be_member *m, struct be_partition *p, int6
 	if (r)
 		LOG_AT(LOG_WARN, m->g->be.name, r, "cannot commit the end offset of %s %u",
 		       p->topic->name, p->number);
-}
-
-void coord_begin_backend(struct group_backend *ret)
-{
-	ret->member_position = position;
-	ret->member_resumes = resumes;
-	ret->member_drained = drained;
 }
 
 int coordinator_on_opened(struct coordinator *c, struct be_partition *p)

@@ -25,7 +25,6 @@ struct be_group *coordinator_group_at(struct coordinator *c, uint32_t idx)
 /* ---- Changes of the metadata ---- */
 
 struct actor {
-	struct group_backend groups;
 	struct caller known; /* the permission checks find the user's groups through this */
 	struct be_caller caller;
 	struct be_why why;
@@ -36,7 +35,6 @@ static int actor_init(struct actor *a, const struct identity *who)
 	*a = (struct actor){ .caller = { .uid = who->uid, .gid = who->gid } };
 	if (identity_copy(who, &a->known.who))
 		return -ENOMEM;
-	coordinator_backend(&a->groups);
 	caller_register(&a->known);
 	a->caller.pid = a->known.tid;
 	return 0;
@@ -49,7 +47,7 @@ int coordinator_create_as(struct coordinator *c, const struct identity *who, con
 	int r = actor_init(&a, who);
 
 	if (!r)
-		r = a.groups.create(c->host, name, &a.caller, 0777U & ~(uint32_t)umask, token,
+		r = be_group_create(c->host, name, &a.caller, 0777U & ~(uint32_t)umask, token,
 				    &a.why);
 	/* The group APIs of Kafka have no message for a limit. */
 	if (r == -EDQUOT || r == -ENOSPC)
@@ -65,7 +63,7 @@ int coordinator_configure_as(struct coordinator *c, const struct identity *who, 
 	int r = actor_init(&a, who);
 
 	if (!r)
-		r = a.groups.config(c->host, g, &a.caller, lines.text, lines.len, token, &a.why);
+		r = be_group_config(c->host, g, &a.caller, lines.text, lines.len, token, &a.why);
 	caller_fini(&a.known);
 	return r;
 }
@@ -77,7 +75,7 @@ int coordinator_delete_as(struct coordinator *c, const struct identity *who, str
 	int r = actor_init(&a, who);
 
 	if (!r)
-		r = a.groups.delete(c->host, g, &a.caller, token, &a.why);
+		r = be_group_delete(c->host, g, &a.caller, token, &a.why);
 	caller_fini(&a.known);
 	return r;
 }

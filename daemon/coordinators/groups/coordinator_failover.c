@@ -42,9 +42,9 @@ int coord_refuse_away(const struct coordinator *c, const struct coord_group *g, 
 	return -EHOSTUNREACH;
 }
 
-uint32_t coordinator_node(void *ctx, uint32_t shard, bool is_asked)
+uint32_t be_group_node(struct host *host, uint32_t shard, bool is_asked)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 
 	PRE(shard < c->shard_cnt);
 	if (is_asked && !host_topic_find(c->host, OFFSETS_TOPIC))
@@ -52,9 +52,9 @@ uint32_t coordinator_node(void *ctx, uint32_t shard, bool is_asked)
 	return coord_shard_node(c, shard);
 }
 
-uint32_t coord_shard_cnt(void *ctx)
+uint32_t be_group_shard_cnt(struct host *host)
 {
-	return coordinator_of(ctx)->shard_cnt;
+	return host->groups->shard_cnt;
 }
 
 uint32_t coordinator_shard_cnt(const struct coordinator *c)

@@ -383,11 +383,10 @@ void coordinator_step_holds(struct coordinator *c)
 			h->ask_ms =
 				now_of(c) + backoff_nth_ms(++h->ask_cnt, ASK_MIN_MS, ASK_MAX_MS);
 			memcpy(ask.group_id, h->g->be.id, 16);
-			hold_message_send(c->host,
-					  coordinator_node(c->host,
-							   hold_shard(h->token) % c->shard_cnt,
-							   false),
-					  &ask);
+			hold_message_send(
+				c->host,
+				be_group_node(c->host, hold_shard(h->token) % c->shard_cnt, false),
+				&ask);
 		}
 		timers_wake_at(&c->host->timers, h->ask_ms);
 	}

@@ -264,11 +264,6 @@ struct coord_damage {
 	uint64_t untold; /* more of them */
 };
 
-static inline struct coordinator *coordinator_of(void *ctx)
-{
-	return ((struct host *)ctx)->groups;
-}
-
 static inline struct coord_group *coord_group_of(struct be_group *g)
 {
 	return CONTAINER_OF(g, struct coord_group, be);
@@ -334,9 +329,6 @@ void coord_wait_free(struct coordinator *c, struct coord_wait *w);
 void coord_settings_of(const struct group_config *c, struct group_settings *ret);
 /* Returns -EMEDIUMTYPE with why, for a request that needs a queue. */
 int coord_refuse_group(struct be_why *why);
-/* See queue_backend.check_mode and queue_backend.changes_mode. */
-MUST_CHECK int coord_check_empty(void *ctx, struct be_group *g, struct be_why *why);
-bool coord_changes_mode(void *ctx, struct be_group *g, const char *text, size_t len);
 /* Checks the settings for queues in a command that has changes. Fails with -EBUSY. */
 MUST_CHECK int coord_check_config(struct coordinator *c, struct coord_group *g,
 				  const struct metadata_cmd *cmd, struct be_why *why);
@@ -422,8 +414,6 @@ const uint8_t *coord_decode_offset(struct cursor *entries, uint32_t *ret_partiti
 /* Appends the "pending" field of `state`, if there are such offsets. */
 void coord_put_pending(struct coordinator *c, const struct coord_group *g,
 		       const struct identity *login, struct buf *out);
-/* Leader epoch of the record before offset; -1: not known. */
-int32_t coord_epoch_before(struct be_partition *p, int64_t offset);
 /* Lowers the committed offset if the log's leader epochs show that it has lost those records. A
  * busy replica may never be settled, so this does not wait for that. Fails like part_far_kept(). */
 MUST_CHECK int coord_check_commit(struct coordinator *c, struct coord_group *g,
@@ -522,7 +512,6 @@ MUST_CHECK int coord_refuse_away(const struct coordinator *c, const struct coord
 				 struct be_why *why);
 /* Replaces the shards, none of which may be held, with cnt new ones. */
 void coord_set_shards(struct coordinator *c, uint32_t cnt);
-uint32_t coord_shard_cnt(void *ctx);
 
 /* coordinator_holds.c */
 bool coord_is_hold(const struct record *rec);
@@ -571,7 +560,6 @@ void access_on_rules(struct coordinator *c, struct coord_group *g);
 void access_on_topic(struct coordinator *c, struct coord_group *g, const struct be_topic *t);
 
 /* coordinator_member.c */
-void coord_members_backend(struct group_backend *ret);
 void coord_on_events(struct coordinator *c, struct coord_group *g);
 void member_free(struct be_member *m);
 MUST_CHECK int coord_member_new(struct coord_group *g, const struct be_caller *caller, void *owner,
@@ -589,7 +577,6 @@ struct be_member *coord_own_member(struct coord_group *g, int32_t tgid,
 				   const struct be_partition *p);
 
 /* coordinator_resume.c */
-void coord_resume_backend(struct group_backend *ret);
 /* Sets j->mount for a new member, and removes an awaited member whose ID it asks for. */
 void coord_prepare_join(struct coordinator *c, const struct be_member *m, struct group_join *j);
 /* After a load: awaits the members whose files may still be open. Returns whether there are any. */
@@ -620,7 +607,6 @@ int64_t coord_first_offset(const struct coord_group *g, const struct be_partitio
 			   int64_t end);
 
 /* coordinator_begin.c */
-void coord_begin_backend(struct group_backend *ret);
 /* Like coord_begin(), for all partitions of a topic. */
 MUST_CHECK int coord_begin_topic(struct coordinator *c, struct coord_group *g, struct be_topic *t);
 /* The member was told its shares: those that begin at their ends do so at the ends of now. */
@@ -636,13 +622,9 @@ MUST_CHECK int coord_check_shares(struct coordinator *c, struct be_member *m);
 void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_partition *p);
 
 /* coordinator_offset.c */
-void coord_offsets_backend(struct group_backend *ret);
 /* Fails with -ENOENT and why. */
 MUST_CHECK int coord_find_partition(struct coordinator *c, const char *topic, uint32_t partition,
 				    struct be_partition **ret, struct be_why *why);
-int coord_write(void *ctx, struct be_group *bg, enum be_group_file file, const struct be_caller *c,
-		struct be_topic *t, uint32_t partition, const char *text, size_t len,
-		struct completion *token, struct be_why *why);
 
 /* coordinator_letter.c */
 /*
@@ -670,7 +652,6 @@ MUST_CHECK int letter_resume(struct coordinator *c, struct coord_group *g, struc
 			     uint32_t partition, const struct group_intent *i);
 
 /* coordinator_text.c */
-void coord_texts_backend(struct group_backend *ret);
 /* Finds the ends of coord_topics(), which may lower offsets. Returns 0 or -EAGAIN. */
 MUST_CHECK int coord_know_ends(struct coordinator *c, struct coord_group *g);
 

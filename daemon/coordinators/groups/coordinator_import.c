@@ -78,7 +78,7 @@ int coordinator_import(struct coordinator *c, struct group_import *import, struc
 			     why);
 	if (coord_settle(c, g))
 		return reject(why, -EAGAIN, "the group's state cannot be written");
-	if (coord_check_empty(c->host, &g->be, why) || g->kafka.roster.cnt ||
+	if (be_group_check_empty(c->host, &g->be, why) || g->kafka.roster.cnt ||
 	    !list_is_empty(&g->pending) || g->held)
 		return reject(why, -EBUSY, "the group has local members");
 	if (g->be.is_queue != import->is_queue && import->is_queue && coordinator_is_unused(&g->be))

@@ -386,7 +386,7 @@ int coord_write_notices(struct coordinator *c, struct coord_group *g)
 	return r ?: buf_err(&c->scratch) ?: coord_append(c, g, &rec, 1);
 }
 
-int32_t coord_epoch_before(struct be_partition *p, int64_t offset)
+int32_t be_epoch_before(struct be_partition *p, int64_t offset)
 {
 	const struct batch *b;
 
@@ -412,7 +412,7 @@ struct group_offset coord_commit(const struct coordinator *c, const struct coord
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
 	struct group_offset o = { .partition = p->number,
 				  .offset = offset,
-				  .leader_epoch = coord_epoch_before(p, offset),
+				  .leader_epoch = be_epoch_before(p, offset),
 				  .commit_ms = c->host->now_ms,
 				  .delivered_off = -1,
 				  .metadata = "" };

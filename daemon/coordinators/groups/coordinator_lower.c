@@ -77,7 +77,7 @@ static int lower_to(struct coordinator *c, struct coord_group *g, const struct g
 		       (long long)o.offset, p->topic->name, o.partition, (long long)end);
 		o.offset = end;
 		o.has_client_epoch = false;
-		o.leader_epoch = coord_epoch_before(p, end);
+		o.leader_epoch = be_epoch_before(p, end);
 	}
 	r = coord_write_offsets(c, g, &o, 1);
 	if (!r && is_beyond) {
@@ -229,7 +229,7 @@ void coord_set_epoch(struct coordinator *c, const struct coord_group *g, struct 
 	c->rewound++;
 	o->offset = end;
 	o->has_client_epoch = false;
-	o->leader_epoch = coord_epoch_before(p, end);
+	o->leader_epoch = be_epoch_before(p, end);
 	group_deliveries_keep(o, 0, end);
 }
 
@@ -251,7 +251,7 @@ void coord_note_read(struct coord_group *g, struct be_partition *p, int64_t end)
 	if (!read || read->end == end)
 		return;
 	if (!read->end || read->epoch != part_leader_epoch(p))
-		read->epoch = coord_epoch_before(p, end);
+		read->epoch = be_epoch_before(p, end);
 	if (read->epoch < 0)
 		read->epoch = part_leader_epoch(p);
 	read->end = end;

@@ -173,11 +173,11 @@ int coord_repeat_join(struct coordinator *c, struct be_member *m, struct be_why 
 	return join_request(c, m, m->request.owned ? &m->request : &m->first, why);
 }
 
-static int open_stream(void *ctx, struct be_group *bg, const char *topic,
-		       const struct be_caller *caller, void *owner, struct be_member **ret,
-		       struct be_why *why)
+int be_member_open(struct host *host, struct be_group *bg, const char *topic,
+		   const struct be_caller *caller, void *owner, struct be_member **ret,
+		   struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct be_topic *t = host_topic_find(c->host, topic);
 	struct be_member *m;
 	int r = coord_refuse_away(c, coord_group_of(bg), why);
@@ -292,11 +292,11 @@ static int sign(struct coordinator *c, struct be_member *m, struct be_why *why)
 	return 0;
 }
 
-static int write_join(void *ctx, struct be_group *bg, const char *text, size_t len,
-		      const struct be_caller *caller, void *owner, struct be_member **m,
-		      struct be_why *why)
+int be_member_join(struct host *host, struct be_group *bg, const char *text, size_t len,
+		   const struct be_caller *caller, void *owner, struct be_member **m,
+		   struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct join_request req;
 	char sentence[SENTENCE_MAX] = "";
 	int r = coord_refuse_away(c, coord_group_of(bg), why);
@@ -463,9 +463,9 @@ struct be_member *coord_own_member(struct coord_group *g, int32_t tgid,
 
 /* ---- Reading ---- */
 
-static int begin(void *ctx, struct be_member *m, int32_t tgid, struct be_why *why)
+int be_member_begin(struct host *host, struct be_member *m, int32_t tgid, struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	int r;
 
 	m->last_tgid = tgid;
@@ -490,19 +490,18 @@ static int begin(void *ctx, struct be_member *m, int32_t tgid, struct be_why *wh
 	/* What cannot be written now is not told: the member goes on with what it has. */
 	r = coord_settle(c, m->g);
 	if (m->slot == GROUP_NONE)
-		return begin(ctx, m, tgid, why);
+		return be_member_begin(host, m, tgid, why);
 	return r == -ESTALE ? r : m->is_stream ? coord_check_shares(c, m) : 0;
 }
 
-static bool refuses(void *ctx, struct be_member *m)
+bool be_member_refuses(struct be_member *m)
 {
-	(void)ctx;
 	return m->g->be.deleted || m->slot == GROUP_NONE;
 }
 
-static void waits(void *ctx, struct be_member *m)
+void be_member_waits(struct host *host, struct be_member *m)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 
 	if (m->slot != GROUP_NONE)
 		group_on_wait(m->g->core, mono_ms(c), m->slot);
@@ -510,9 +509,9 @@ static void waits(void *ctx, struct be_member *m)
 		coord_touch(c, m->g);
 }
 
-static void interrupted(void *ctx, struct be_member *m)
+void be_member_interrupted(struct host *host, struct be_member *m)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 
 	if (m->slot == GROUP_NONE)
 		return;
@@ -521,9 +520,9 @@ static void interrupted(void *ctx, struct be_member *m)
 	timer_arm_by(&c->host->timers, &m->g->deadline, group_deadline_ms(m->g->core));
 }
 
-static void answered(void *ctx, struct be_member *m)
+void be_member_answered(struct host *host, struct be_member *m)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 
 	if (m->slot == GROUP_NONE)
 		return;
@@ -532,17 +531,16 @@ static void answered(void *ctx, struct be_member *m)
 	timer_arm_by(&c->host->timers, &m->g->deadline, group_deadline_ms(m->g->core));
 }
 
-static bool has_line(void *ctx, struct be_member *m)
+bool be_member_has_line(struct be_member *m)
 {
-	(void)ctx;
 	return m->slot == GROUP_NONE ||
 	       (group_generation(m->g->core) && !group_is_unwritten(m->g->core) &&
 		group_line_generation(m->g->core, m->slot) != group_generation(m->g->core));
 }
 
-static int line(void *ctx, struct be_member *m, struct buf *out)
+int be_member_line(struct host *host, struct be_member *m, struct buf *out)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	int r;
 
 	if (m->slot == GROUP_NONE)
@@ -553,7 +551,7 @@ static int line(void *ctx, struct be_member *m, struct buf *out)
 		return -ENOMSG;
 	if (m->slot == GROUP_NONE)
 		return -ESTALE;
-	if (!has_line(ctx, m))
+	if (!be_member_has_line(m))
 		return -ENOMSG;
 	coord_line(c, m, out);
 	if (buf_err(out))
@@ -563,26 +561,25 @@ static int line(void *ctx, struct be_member *m, struct buf *out)
 	return 0;
 }
 
-static unsigned shares(void *ctx, struct be_member *m, struct be_share *ret, unsigned max)
+unsigned be_member_shares(struct be_member *m, struct be_share *ret, unsigned max)
 {
 	unsigned n = MIN(max, m->share_cnt);
 
-	(void)ctx;
 	if (n)
 		memcpy(ret, m->shares, n * sizeof(*ret));
 	return m->share_cnt;
 }
 
-static bool is_settled(void *ctx, struct be_member *m)
+bool be_member_is_settled(struct be_member *m)
 {
 	return m->slot != GROUP_NONE && group_member_is_settled(m->g->core, m->slot);
 }
 
-static int idle(void *ctx, struct be_member *m, struct be_why *why)
+int be_member_idle(struct host *host, struct be_member *m, struct be_why *why)
 {
-	const struct be_topic *t = m->is_barred ? host_topic_find(ctx, m->topic) : NULL;
+	const struct be_topic *t = m->is_barred ? host_topic_find(host, m->topic) : NULL;
 
-	return t && access_topic(coordinator_of(ctx), m, t, why) ? -EACCES : -ENOMSG;
+	return t && access_topic(host->groups, m, t, why) ? -EACCES : -ENOMSG;
 }
 
 static bool holds(const struct be_member *m, const struct be_partition *p)
@@ -611,10 +608,10 @@ static int commit_to(struct coordinator *c, struct be_member *m, struct be_parti
 	return r;
 }
 
-static int given(void *ctx, struct be_member *m, struct be_partition *p, int64_t off,
-		 struct be_why *why)
+int be_member_given(struct host *host, struct be_member *m, struct be_partition *p, int64_t off,
+		    struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	int r;
 
 	if (!holds(m, p)) {
@@ -645,9 +642,9 @@ static int given(void *ctx, struct be_member *m, struct be_partition *p, int64_t
 	return 0;
 }
 
-static void dealt(void *ctx, struct be_member *m, struct be_partition *p, int64_t off)
+void be_member_dealt(struct host *host, struct be_member *m, struct be_partition *p, int64_t off)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	int r;
 
 	if (!holds(m, p))
@@ -680,10 +677,10 @@ static int take_failure(struct coord_group *g, const struct be_partition *p, int
 	return r;
 }
 
-static int deliver(void *ctx, struct be_member *m, struct be_partition *p, int64_t off,
-		   struct be_why *why)
+int be_member_deliver(struct host *host, struct be_member *m, struct be_partition *p, int64_t off,
+		      struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	const struct group_offset *now;
 	struct group_offset o;
 	char reason[128];
@@ -716,9 +713,9 @@ static int deliver(void *ctx, struct be_member *m, struct be_partition *p, int64
 	return r == -EINPROGRESS ? -EBUSY : r;
 }
 
-static bool rests(void *ctx, struct be_member *m, struct be_partition *p, int64_t off)
+bool be_member_rests(struct host *host, struct be_member *m, struct be_partition *p, int64_t off)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	int64_t until = group_rests_until(m->g->core, p->topic->id, p->number, off);
 
 	/* It is being delivered. */
@@ -726,25 +723,4 @@ static bool rests(void *ctx, struct be_member *m, struct be_partition *p, int64_
 		return false;
 	timer_arm_by(&c->host->timers, &m->g->retry, until);
 	return true;
-}
-
-void coord_members_backend(struct group_backend *ret)
-{
-	ret->member_open = open_stream;
-	ret->member_join = write_join;
-	coord_resume_backend(ret);
-	ret->member_begin = begin;
-	ret->member_refuses = refuses;
-	ret->member_waits = waits;
-	ret->member_interrupted = interrupted;
-	ret->member_answered = answered;
-	ret->member_line = line;
-	ret->member_has_line = has_line;
-	ret->member_shares = shares;
-	ret->member_is_settled = is_settled;
-	ret->member_idle = idle;
-	ret->member_deliver = deliver;
-	ret->member_rests = rests;
-	ret->member_given = given;
-	ret->member_dealt = dealt;
 }

@@ -38,14 +38,14 @@ int coord_refuse_group(struct be_why *why)
 	return -EMEDIUMTYPE;
 }
 
-int coord_check_empty(void *ctx, struct be_group *bg, struct be_why *why)
+int be_group_check_empty(struct host *host, struct be_group *bg, struct be_why *why)
 {
 	const struct coord_group *g = coord_group_of(bg);
 
 	if (group_member_cnt(g->core))
 		snprintf(why->text, sizeof(why->text), "the group has members (%u)",
 			 group_member_cnt(g->core));
-	else if (g->queue && coordinator_of(ctx)->hooks->may_have_members(g->queue))
+	else if (g->queue && host->groups->hooks->may_have_members(g->queue))
 		snprintf(why->text, sizeof(why->text),
 			 "the queue may have members on a mount that is reconnecting; try again");
 	else
@@ -61,7 +61,7 @@ static bool changes_mode(const struct be_group *g, const struct group_change *ch
 	return false;
 }
 
-bool coord_changes_mode(void *ctx, struct be_group *g, const char *text, size_t len)
+bool be_group_changes_mode(struct be_group *g, const char *text, size_t len)
 {
 	struct group_change changes[GROUP_CHANGE_MAX];
 	char message[SENTENCE_MAX];
@@ -80,5 +80,5 @@ int coord_check_config(struct coordinator *c, struct coord_group *g, const struc
 	/* Another mount has already asked the coordinator. */
 	if (coord_is_away(c, g) || !changes_mode(&g->be, cmd->group_changes, cmd->group_change_cnt))
 		return 0;
-	return coord_check_empty(c->host, &g->be, why);
+	return be_group_check_empty(c->host, &g->be, why);
 }

@@ -615,11 +615,11 @@ static int wait_for_records(struct coordinator *c, const struct coord_wait *w)
 	return -EINPROGRESS;
 }
 
-int coord_write(void *ctx, struct be_group *bg, enum be_group_file file,
-		const struct be_caller *caller, struct be_topic *t, uint32_t partition,
-		const char *text, size_t len, struct completion *token, struct be_why *why)
+int be_group_write(struct host *host, struct be_group *bg, enum be_group_file file,
+		   const struct be_caller *caller, struct be_topic *t, uint32_t partition,
+		   const char *text, size_t len, struct completion *token, struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct coord_group *g = coord_group_of(bg);
 	int r = coord_begin_write(c, g, why);
 
@@ -662,28 +662,21 @@ int coord_write(void *ctx, struct be_group *bg, enum be_group_file file,
 	return r ? r : coord_keep(c, g, token);
 }
 
-static int group_keep(void *ctx, struct be_group *bg, struct completion *token)
+int be_group_keep(struct host *host, struct be_group *bg, struct completion *token)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct coord_group *g = coord_group_of(bg);
 
 	return coord_is_away(c, g) ? 0 : coord_keep(c, g, token);
 }
 
-static int group_fsync(void *ctx, struct be_group *bg, struct completion *token)
+int be_group_fsync(struct host *host, struct be_group *bg, struct completion *token)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct be_partition *home;
 	int r = coord_refuse_away(c, coord_group_of(bg), NULL);
 
 	if (!r)
 		r = coord_home(c, coord_group_of(bg), &home);
 	return r ? r : part_wait(home, PART_STABLE, token);
-}
-
-void coord_offsets_backend(struct group_backend *ret)
-{
-	ret->write = coord_write;
-	ret->keep = group_keep;
-	ret->fsync = group_fsync;
 }

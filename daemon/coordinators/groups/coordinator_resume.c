@@ -173,9 +173,9 @@ static void call_members(struct timer *t)
 	buf_fini(&sent);
 }
 
-static void on_reclaimed(void *ctx, uint32_t node, uint32_t shard)
+void be_members_reclaimed(struct host *host, uint32_t node, uint32_t shard)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct awaited *all = (void *)c->awaited.data;
 
 	for (size_t i = 0; i < c->awaited.len / sizeof(*all); i++) {
@@ -201,9 +201,9 @@ static void fence(struct be_member *m, const char *why)
 	m->why = why;
 }
 
-static void close_member(void *ctx, struct be_member *m, enum be_close how)
+void be_member_close(struct host *host, struct be_member *m, enum be_close how)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct coord_group *g = m->g;
 	struct group_member_view v;
 
@@ -220,9 +220,9 @@ static void close_member(void *ctx, struct be_member *m, enum be_close how)
 	coord_unref(c, g);
 }
 
-static void quit(void *ctx, struct be_member *m)
+void be_member_quit(struct host *host, struct be_member *m)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 
 	if (m->slot == GROUP_NONE || !m->claim.token)
 		return;
@@ -292,8 +292,8 @@ static int finish(struct be_member *m, int err, struct be_member **ret)
 	return 0;
 }
 
-static int resume_stream(void *ctx, struct be_group *bg, const char *id, const char *topic,
-			 const struct be_caller *caller, void *owner, struct be_member **ret)
+int be_member_resume(struct host *host, struct be_group *bg, const char *id, const char *topic,
+		     const struct be_caller *caller, void *owner, struct be_member **ret)
 {
 	struct be_member *m = NULL;
 	int r = coord_member_new(coord_group_of(bg), caller, owner, &m);
@@ -301,11 +301,12 @@ static int resume_stream(void *ctx, struct be_group *bg, const char *id, const c
 	PRE(topic);
 	if (!r)
 		r = describe(m, id, topic, NULL);
-	return finish(m, r ? r : attach(coordinator_of(ctx), m), ret);
+	return finish(m, r ? r : attach(host->groups, m), ret);
 }
 
-static int resume_join(void *ctx, struct be_group *bg, const char *id, const struct be_joined *was,
-		       const struct be_caller *caller, void *owner, struct be_member **ret)
+int be_member_rejoin(struct host *host, struct be_group *bg, const char *id,
+		     const struct be_joined *was, const struct be_caller *caller, void *owner,
+		     struct be_member **ret)
 {
 	struct be_member *m = NULL;
 	struct buf line = { 0 };
@@ -314,11 +315,11 @@ static int resume_join(void *ctx, struct be_group *bg, const char *id, const str
 	if (!r)
 		r = describe(m, id, NULL, was);
 	if (!r)
-		r = attach(coordinator_of(ctx), m);
+		r = attach(host->groups, m);
 	if (r)
 		return finish(m, r, ret);
 	/* Do not resend an assignment line that the member has already read. */
-	coord_line(coordinator_of(ctx), m, &line);
+	coord_line(host->groups, m, &line);
 	if (line.len == was->line_len && line.len && !memcmp(line.data, was->line, line.len))
 		group_on_line_given(m->g->core, m->slot);
 	buf_fini(&line);
@@ -326,9 +327,9 @@ static int resume_join(void *ctx, struct be_group *bg, const char *id, const str
 }
 
 /* A standalone broker has restored all files, so the remaining members have lost theirs. */
-static void on_resumed(void *ctx)
+void be_members_resumed(struct host *host)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 
 	for (uint32_t i = 0; i < c->group_cnt; i++)
 		coord_drop_absent(c, c->groups[i]);
@@ -384,11 +385,12 @@ static int take_claim(struct coordinator *c, struct be_member *m)
 	return 0;
 }
 
-static int reclaim(void *ctx, struct be_group *bg, const char *id, const struct be_claim *claim,
-		   const char *topic, const struct be_joined *was, const struct be_caller *caller,
-		   void *owner, struct be_member **ret, struct be_why *why)
+int be_member_reclaim(struct host *host, struct be_group *bg, const char *id,
+		      const struct be_claim *claim, const char *topic, const struct be_joined *was,
+		      const struct be_caller *caller, void *owner, struct be_member **ret,
+		      struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	const struct be_topic *t = topic ? host_topic_find(c->host, topic) : NULL;
 	struct be_member *m = NULL;
 	int r = coord_refuse_away(c, coord_group_of(bg), why);
@@ -407,14 +409,14 @@ static int reclaim(void *ctx, struct be_group *bg, const char *id, const struct 
 	return finish(m, r ? r : take_claim(c, m), ret);
 }
 
-static const char *id_of(void *ctx, const struct be_member *m)
+const char *be_member_id(const struct be_member *m)
 {
 	struct group_member_view v;
 
 	return group_member_get(m->g->core, m->slot, &v) ? v.id : "";
 }
 
-static const char *claim_of(void *ctx, const struct be_member *m, struct be_claim *ret)
+const char *be_member_claim(const struct be_member *m, struct be_claim *ret)
 {
 	struct group_member_view v;
 
@@ -423,7 +425,7 @@ static const char *claim_of(void *ctx, const struct be_member *m, struct be_clai
 	return m->id;
 }
 
-static void caller_of(void *ctx, const struct be_member *m, struct buf *out, struct be_caller *ret)
+void be_member_caller(const struct be_member *m, struct buf *out, struct be_caller *ret)
 {
 	*ret = m->caller;
 	if (session_pid_exists(m->last_tgid))
@@ -433,8 +435,7 @@ static void caller_of(void *ctx, const struct be_member *m, struct buf *out, str
 	buf_put(out, m->gids, m->gid_cnt * sizeof(*m->gids));
 }
 
-static bool has_kept(void *ctx, const struct be_member *m, const struct be_partition *p,
-		     uint64_t stamp)
+bool be_member_has_kept(const struct be_member *m, const struct be_partition *p, uint64_t stamp)
 {
 	struct group_share s;
 
@@ -442,8 +443,8 @@ static bool has_kept(void *ctx, const struct be_member *m, const struct be_parti
 }
 
 /* A manual commit may refer to those records. The stream itself checks its automatic commits. */
-static void has_read(const struct be_member *m, const struct be_partition *p, int64_t end,
-		     int32_t epoch)
+void be_member_has_read(const struct be_member *m, const struct be_partition *p, int64_t end,
+			int32_t epoch)
 {
 	struct group_read *read = group_read_find(m->g->core, p->topic->id, p->number);
 
@@ -453,7 +454,7 @@ static void has_read(const struct be_member *m, const struct be_partition *p, in
 	read->epoch = epoch;
 }
 
-static bool has_loss(const struct be_member *m, const struct be_partition *p)
+bool be_member_has_loss(const struct be_member *m, const struct be_partition *p)
 {
 	const struct group_read *read =
 		p->replica && coord_commit_mode(m) == BE_COMMIT_MANUAL
@@ -464,7 +465,7 @@ static bool has_loss(const struct be_member *m, const struct be_partition *p)
 }
 
 /* The loss is somewhere after the committed offset. */
-static void keep_loss(const struct be_member *m, const struct be_partition *p)
+void be_member_keep_loss(const struct be_member *m, const struct be_partition *p)
 {
 	const struct group_offset *o = group_offset_find(m->g->core, p->topic->id, p->number);
 	struct group_read *read = group_read_find(m->g->core, p->topic->id, p->number);
@@ -474,23 +475,4 @@ static void keep_loss(const struct be_member *m, const struct be_partition *p)
 	read->has_loss = true;
 	read->is_loss_reported = false;
 	read->lost_off = o ? MAX(o->offset, (int64_t)0) : 0;
-}
-
-void coord_resume_backend(struct group_backend *ret)
-{
-	ret->member_id = id_of;
-	ret->member_resume = resume_stream;
-	ret->member_rejoin = resume_join;
-	ret->members_resumed = on_resumed;
-	ret->member_close = close_member;
-	ret->member_quit = quit;
-	ret->member_claim = claim_of;
-	ret->member_reclaim = reclaim;
-	ret->member_caller = caller_of;
-	ret->member_has_kept = has_kept;
-	ret->member_has_read = has_read;
-	ret->member_has_loss = has_loss;
-	ret->member_keep_loss = keep_loss;
-	ret->members_reclaimed = on_reclaimed;
-	ret->epoch_before = coord_epoch_before;
 }

@@ -22,7 +22,7 @@ int64_t coordinator_term(const struct coordinator *c, uint32_t shard);
 uint32_t coordinator_route(struct coordinator *c, const char *name);
 struct be_group *coordinator_find(struct coordinator *c, const char *name);
 struct be_group *coordinator_group_at(struct coordinator *c, uint32_t idx);
-/* Like the functions of struct group_backend, for a user who has no process here. */
+/* Like be_group_create() and its neighbors, for a user who has no process here. */
 MUST_CHECK int coordinator_create_as(struct coordinator *c, const struct identity *who,
 				     const char *name, uint16_t umask, struct completion *token);
 MUST_CHECK int coordinator_configure_as(struct coordinator *c, const struct identity *who,

@@ -360,10 +360,10 @@ static int put_file(struct coordinator *c, enum be_text what, struct be_group *b
 	return r ? r : buf_err(out);
 }
 
-static int text(void *ctx, enum be_text what, struct be_group *bg, const struct be_caller *caller,
-		struct buf *out, struct be_why *why)
+int be_group_text(struct host *host, enum be_text what, struct be_group *bg,
+		  const struct be_caller *caller, struct buf *out, struct be_why *why)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct identity who;
 	int r = identify(c, caller, &who) ?: put_file(c, what, bg, &who, out, why);
 
@@ -371,21 +371,19 @@ static int text(void *ctx, enum be_text what, struct be_group *bg, const struct 
 	return r;
 }
 
-static int check_shown(void *ctx, const struct be_caller *caller, struct be_topic *t,
-		       struct be_why *why)
+int be_group_check_shown(struct host *host, const struct be_caller *caller, struct be_topic *t,
+			 struct be_why *why)
 {
-	const struct host *host = coordinator_of(ctx)->host;
-
 	if (!host_confines_caller(host, caller))
 		return 0;
 	return host_check_caller(host, caller, ACL_OBJECT(ACL_TOPIC, t), ACL_DESCRIBE, MAY_SEARCH,
 				 why);
 }
 
-static int member_text(void *ctx, struct be_group *bg, const char *id,
-		       const struct be_caller *caller, struct buf *out)
+int be_member_text(struct host *host, struct be_group *bg, const char *id,
+		   const struct be_caller *caller, struct buf *out)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 	struct coord_group *g = coord_group_of(bg);
 	struct group_member_view v;
 	struct be_member *self;
@@ -409,11 +407,10 @@ static int member_text(void *ctx, struct be_group *bg, const char *id,
 	return r ?: buf_err(out);
 }
 
-static const char *member_id_next(void *ctx, struct be_group *bg, uint32_t *slot)
+const char *be_member_id_next(struct be_group *bg, uint32_t *slot)
 {
 	struct group_member_view v;
 
-	(void)ctx;
 	if (!group_member_next(coord_group_of(bg)->core, *slot, &v))
 		return NULL;
 	*slot = v.slot;
@@ -440,25 +437,24 @@ static void put_metadata(const struct group_offset *o, struct buf *out)
 	}
 }
 
-static int offset_text(void *ctx, struct be_group *bg, struct be_topic *t, uint32_t partition,
-		       struct buf *out, struct be_why *why)
+int be_group_offset_text(struct host *host, struct be_group *bg, struct be_topic *t,
+			 uint32_t partition, struct buf *out, struct be_why *why)
 {
 	const struct group_offset *o;
 	struct be_why ends_why;
 	int64_t start, end;
-	int r = coord_refuse_away(coordinator_of(ctx), coord_group_of(bg), why);
+	int r = coord_refuse_away(host->groups, coord_group_of(bg), why);
 
 	if (!r)
-		r = coord_wait_held(coordinator_of(ctx), coord_group_of(bg));
+		r = coord_wait_held(host->groups, coord_group_of(bg));
 	if (r)
 		return r;
 	/* It may be lowered by that. One whose log cannot be opened is told as it was committed. */
 	if (!part_is_offline(t->parts[partition]) &&
 	    (coord_ends(t->parts[partition], &start, &end, &ends_why) == -EAGAIN ||
-	     coord_check_commit(coordinator_of(ctx), coord_group_of(bg), t->parts[partition]) ==
-		     -EAGAIN))
+	     coord_check_commit(host->groups, coord_group_of(bg), t->parts[partition]) == -EAGAIN))
 		return -EAGAIN;
-	store_queue(coordinator_of(ctx), coord_group_of(bg));
+	store_queue(host->groups, coord_group_of(bg));
 	o = find_offset(bg, t, partition);
 	if (!o)
 		return 0;
@@ -471,28 +467,18 @@ static int offset_text(void *ctx, struct be_group *bg, struct be_topic *t, uint3
 	return buf_err(out);
 }
 
-static bool has_offset(void *ctx, struct be_group *bg, struct be_topic *t, uint32_t partition)
+bool be_group_has_offset(struct host *host, struct be_group *bg, struct be_topic *t,
+			 uint32_t partition)
 {
-	store_queue(coordinator_of(ctx), coord_group_of(bg));
+	store_queue(host->groups, coord_group_of(bg));
 	return find_offset(bg, t, partition) != NULL;
 }
 
-static bool has_offsets(void *ctx, struct be_group *bg, struct be_topic *t)
+bool be_group_has_offsets(struct host *host, struct be_group *bg, struct be_topic *t)
 {
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		if (has_offset(ctx, bg, t, i))
+		if (be_group_has_offset(host, bg, t, i))
 			return true;
 	}
 	return false;
-}
-
-void coord_texts_backend(struct group_backend *ret)
-{
-	ret->text = text;
-	ret->check_shown = check_shown;
-	ret->member_text = member_text;
-	ret->member_id_next = member_id_next;
-	ret->offset_text = offset_text;
-	ret->has_offset = has_offset;
-	ret->has_offsets = has_offsets;
 }

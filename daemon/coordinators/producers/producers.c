@@ -193,11 +193,11 @@ static int get(struct producers *all, struct be_topic *t, const char *name, stru
 	return r || !*ret ? r : producers_ready(all, *ret, why);
 }
 
-static int size_of(void *ctx, struct be_topic *t, const char *name, struct be_producer *ret,
-		   struct be_why *why)
+int be_producer_size(struct host *host, struct be_topic *t, const char *name,
+		     struct be_producer *ret, struct be_why *why)
 {
 	struct producer *p;
-	int r = get(shard_of(ctx, t), t, name, &p, why);
+	int r = get(shard_of(host, t), t, name, &p, why);
 
 	if (r)
 		return r;
@@ -207,9 +207,9 @@ static int size_of(void *ctx, struct be_topic *t, const char *name, struct be_pr
 	return 0;
 }
 
-static const char *next(void *ctx, struct be_topic *t, const char *after)
+const char *be_producer_next(struct host *host, struct be_topic *t, const char *after)
 {
-	const struct producers *all = shard_of(ctx, t);
+	const struct producers *all = shard_of(host, t);
 	uint32_t i = producers_position(all, t->id, after);
 
 	for (; i < all->cnt && all->v[i]->topic == t; i++) {
@@ -241,10 +241,10 @@ static int admit_session(struct producers *all, uint64_t *session, struct be_why
 	return 0;
 }
 
-static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes, uint64_t session,
-		    struct be_producer **ret, struct be_why *why)
+int be_producer_open(struct host *host, struct be_topic *t, const char *name, bool writes,
+		     uint64_t session, struct be_producer **ret, struct be_why *why)
 {
-	struct producers *all = shard_of(ctx, t);
+	struct producers *all = shard_of(host, t);
 	const bool is_thin = session & BE_SESSION_UNTRUSTED;
 	struct producer *p;
 	int r = get(all, t, name, &p, why);
@@ -260,7 +260,7 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 		return -EINVAL;
 	}
 	/* __transaction_state is created for the first writer. */
-	if (writes && !host_topic_find(ctx, tenure_topic_name(&all->tenure)))
+	if (writes && !host_topic_find(host, tenure_topic_name(&all->tenure)))
 		return -EINPROGRESS;
 	if (!p)
 		p = producers_add(all, t, name, t->part_cnt);
@@ -289,10 +289,10 @@ static int open_one(void *ctx, struct be_topic *t, const char *name, bool writes
 	return 0;
 }
 
-static int resume_one(void *ctx, struct be_topic *t, const char *name, uint64_t session,
-		      struct be_producer **ret)
+int be_producer_resume(struct host *host, struct be_topic *t, const char *name, uint64_t session,
+		       struct be_producer **ret)
 {
-	struct producers *all = shard_of(ctx, t);
+	struct producers *all = shard_of(host, t);
 	struct producer *p = producers_find(all, t, name);
 
 	if (!p)
@@ -317,7 +317,7 @@ void producers_release(struct producers *all, struct producer *p)
 		producers_drop(all, p);
 }
 
-static void close_one(void *ctx, struct be_producer *be)
+void be_producer_close(struct be_producer *be)
 {
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 
@@ -325,9 +325,9 @@ static void close_one(void *ctx, struct be_producer *be)
 }
 
 /* Waits for the step that blocked the last request, or else for __transaction_state. */
-static int wait_to_retry(void *ctx, struct completion *token)
+int be_producer_wait(void *host, struct completion *token)
 {
-	struct producer_shards *shards = ((struct host *)ctx)->producers;
+	struct producer_shards *shards = ((struct host *)host)->producers;
 	struct producer_step *s = shards->blocked;
 	int r;
 
@@ -445,8 +445,8 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 }
 
 /* Each step, and each retry of the request, finds more of the data stored (producers_owner.c). */
-static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
-		      const char *data, size_t len, size_t *ret_len, struct be_why *why)
+int be_producer_write(struct be_producer *be, uint64_t session, uint64_t pos, const char *data,
+		      size_t len, size_t *ret_len, struct be_why *why)
 {
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	struct producers *all = p->all;
@@ -486,8 +486,8 @@ static int write_some(void *ctx, struct be_producer *be, uint64_t session, uint6
 	return r;
 }
 
-static bool append_one(void *ctx, struct be_producer *be, uint64_t session, uint64_t pos,
-		       const char *data, size_t len)
+bool be_producer_append(struct be_producer *be, uint64_t session, uint64_t pos, const char *data,
+			size_t len)
 {
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	struct producers *all = p->all;
@@ -520,7 +520,7 @@ int producers_delete(struct producers *all, struct producer *p, const struct pro
 	return 0;
 }
 
-static int delete_one(void *ctx, struct be_producer *be, struct be_why *why)
+int be_producer_remove(struct be_producer *be, struct be_why *why)
 {
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	struct producers *all = p->all;
@@ -531,34 +531,16 @@ static int delete_one(void *ctx, struct be_producer *be, struct be_why *why)
 	return producers_ready(all, p, why) ?: producers_delete(all, p, p, why);
 }
 
-static int start_one(void *ctx, struct be_producer *be, uint64_t pos, struct be_why *why)
+int be_producer_start(struct host *host, struct be_producer *be, uint64_t pos, struct be_why *why)
 {
 	struct producer *opened = CONTAINER_OF(be, struct producer, be), *p;
-	struct producers *all = shard_of(ctx, opened->topic);
+	struct producers *all = shard_of(host, opened->topic);
 	int r = get(all, opened->topic, opened->name, &p, why);
 
 	if (!r)
 		r = producers_start_at(all, opened, pos, why);
 	be->home = all->home;
 	return r;
-}
-
-void producers_backend(struct producer_backend *ret)
-{
-	ret->shard_cnt = producers_shard_cnt;
-	ret->node = producers_node;
-	ret->size = size_of;
-	ret->next = next;
-	ret->open = open_one;
-	ret->resume = resume_one;
-	ret->close = close_one;
-	ret->remove = delete_one;
-	ret->start = start_one;
-	ret->begin = wait_to_retry;
-	ret->append = append_one;
-	ret->write = write_some;
-	ret->begin_sync = producers_begin_sync;
-	ret->on_synced = producers_on_synced;
 }
 
 /* ---- Background work ---- */

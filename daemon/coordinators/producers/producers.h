@@ -46,8 +46,6 @@ void producers_place(struct producer_shards *shards);
 /* part_events.term: the term of the coordinator of the producers that append to p. */
 int32_t producers_term(void *ctx, const struct be_partition *p);
 void producers_metrics(const struct producer_shards *shards, struct buf *out);
-/* Fills in the mount's table of producer operations. */
-void producers_backend(struct producer_backend *ret);
 /* Creates PRODUCERS_TOPIC. Returns -EINPROGRESS or an error. */
 MUST_CHECK int producers_create_topic(struct producer_shards *shards, struct completion *token);
 

@@ -155,9 +155,6 @@ struct producer_shards {
 
 /* producers_shards.c */
 struct producers *producers_of(const struct producer_shards *shards, const struct be_topic *t);
-/* producer_backend.shard_cnt and producer_backend.node. */
-uint32_t producers_shard_cnt(void *ctx);
-uint32_t producers_node(void *ctx, uint32_t shard, bool is_asked);
 
 /* producers_import.c */
 /* Starts the import of a shard that this broker leads. It runs while all->is_importing is set. */
@@ -221,9 +218,6 @@ MUST_CHECK int producers_note_share(struct producer *p, uint32_t partition, int3
 /* Appends the header, if the producer has receipts. */
 void producers_put_receipts(const struct producer *p, struct buf *out);
 MUST_CHECK int producers_get_receipts(struct producer *p, struct cursor *c);
-/* producer_backend.begin_sync and producer_backend.on_synced. */
-uint64_t producers_begin_sync(void *ctx, struct be_producer *be);
-void producers_on_synced(void *ctx, struct be_producer *be, uint64_t pos, bool is_verified);
 
 /* producers_refused.c */
 /* Finds the next run of new data. Its *ret_len bytes are to be skipped if *ret_skips, and stored
@@ -268,7 +262,7 @@ void producers_unload(struct producers *all);
 /* Returns -EHOSTUNREACH if this broker is in a cluster and is not the coordinator. */
 MUST_CHECK int producers_own(const struct producers *all, struct be_why *why);
 /* Brings the producer's state up to date. After -EINPROGRESS, the caller waits with
- * producer_backend.begin() and retries. */
+ * be_producer_wait() and retries. */
 MUST_CHECK int producers_ready(struct producers *all, struct producer *p, struct be_why *why);
 /* Allocates a new writer's session, higher than all earlier ones. May return -EINPROGRESS. */
 MUST_CHECK int producers_new_session(struct producers *all, struct producer *p, uint64_t *ret);

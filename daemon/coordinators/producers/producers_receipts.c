@@ -112,7 +112,7 @@ int producers_get_receipts(struct producer *p, struct cursor *c)
 
 /* The mount gets the receipts only now, because the fsync of another file could consume the loss
  * before the producer's file is open here. */
-uint64_t producers_begin_sync(void *ctx, struct be_producer *be)
+uint64_t be_producer_begin_sync(struct be_producer *be)
 {
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	const struct producer_receipt *r;
@@ -123,7 +123,7 @@ uint64_t producers_begin_sync(void *ctx, struct be_producer *be)
 	return p->s.at.pos;
 }
 
-void producers_on_synced(void *ctx, struct be_producer *be, uint64_t pos, bool is_verified)
+void be_producer_on_synced(struct be_producer *be, uint64_t pos, bool is_verified)
 {
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	struct producer_receipt *r;

@@ -180,14 +180,13 @@ void producers_on_topic(struct producer_shards *shards)
 
 /* ---- Placement ---- */
 
-uint32_t producers_shard_cnt(void *ctx)
+uint32_t be_producer_shard_cnt(struct host *host)
 {
-	return ((struct host *)ctx)->producers->cnt;
+	return host->producers->cnt;
 }
 
-uint32_t producers_node(void *ctx, uint32_t shard, bool is_asked)
+uint32_t be_producer_node(struct host *host, uint32_t shard, bool is_asked)
 {
-	struct host *host = ctx;
 	struct producer_shards *shards = host->producers;
 
 	PRE(shard < shards->cnt);

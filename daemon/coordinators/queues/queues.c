@@ -228,9 +228,9 @@ static int on_loaded(struct coordinator *c, const struct tenure *shard, int err)
 	return queues_erase_orphans(c);
 }
 
-static void on_resumed(void *ctx)
+void be_queue_on_resumed(struct host *host)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 
 	if (c->host->has_kept_files)
 		LIST_FOREACH(pos, &c->queues->all)
@@ -501,13 +501,3 @@ const struct queue_hooks queue_hooks = {
 	.put_metrics = queues_put_metrics,
 	.find_problems = queue_find_problems,
 };
-
-void queues_backend(struct queue_backend *ret)
-{
-	queue_workers_backend(ret);
-	queue_backlog_backend(ret);
-	ret->on_resumed = on_resumed;
-	ret->on_reclaimed = mounts_on_reclaimed;
-	ret->changes_mode = coord_changes_mode;
-	ret->check_mode = coord_check_empty;
-}

@@ -18,13 +18,11 @@ struct be_why;
 struct be_worker;
 struct coordinator;
 struct host;
-struct queue_backend;
 struct queue_hooks;
 
 /* For coordinator_open(). */
 extern const struct queue_hooks queue_hooks;
-void queues_backend(struct queue_backend *ret);
-/* Like queue_backend.request(), for a worker without a file. on_wake(owner) takes the place of the
+/* Like be_queue_request(), for a worker without a file. on_wake(owner) takes the place of the
  * mount's callbacks. */
 MUST_CHECK int queues_request(struct host *host, struct be_group *g, struct word line,
 			      const struct be_caller *c, void (*on_wake)(void *owner), void *owner,

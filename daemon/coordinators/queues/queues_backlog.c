@@ -9,10 +9,10 @@
 /* The most offsets of a queue that one call examines. */
 #define RUN_LEN_MAX 4096
 
-static int check_peek(void *ctx, struct be_group *g, const struct identity *who,
-		      const struct be_topic *t, struct be_why *why)
+int be_queue_check_peek(struct host *host, struct be_group *g, const struct identity *who,
+			const struct be_topic *t, struct be_why *why)
 {
-	const struct coordinator *c = coordinator_of(ctx);
+	const struct coordinator *c = host->groups;
 
 	return coord_refuse_away(c, coord_group_of(g), why) ?: coord_check_topic(c, who, t, why);
 }
@@ -36,11 +36,11 @@ static int prepare(struct coordinator *c, struct coord_group *g, struct be_parti
 	return coord_check_commit(c, g, p) == -EAGAIN ? -EAGAIN : coord_wait_held(c, g);
 }
 
-static int find_backlog(void *ctx, struct be_group *bg, struct be_partition *p, int64_t *from,
-			int64_t *ret_to, struct be_why *why)
+int be_queue_find_backlog(struct host *host, struct be_group *bg, struct be_partition *p,
+			  int64_t *from, int64_t *ret_to, struct be_why *why)
 {
 	struct coord_group *g = coord_group_of(bg);
-	int r = prepare(coordinator_of(ctx), g, p, why);
+	int r = prepare(host->groups, g, p, why);
 	const struct coord_feed *f = g->queue ? feed_find(g->queue, p->topic) : NULL;
 	const struct coord_part *part = f && p->number < f->part_cnt ? f->parts[p->number] : NULL;
 	int64_t start, end, to;
@@ -59,10 +59,4 @@ static int find_backlog(void *ctx, struct be_group *bg, struct be_partition *p, 
 	}
 	*ret_to = to;
 	return 0;
-}
-
-void queue_backlog_backend(struct queue_backend *ret)
-{
-	ret->check_peek = check_peek;
-	ret->find_backlog = find_backlog;
 }

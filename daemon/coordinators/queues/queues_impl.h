@@ -314,11 +314,10 @@ void mount_await(struct coord_queue *q, struct coord_mount *m);
 void queue_end_restore(struct coord_queue *q);
 /* Repeats the roll call, and gives up on dead mounts. */
 void mounts_call(struct timer *t);
-void mounts_on_reclaimed(void *ctx, uint32_t node, uint32_t shard);
 
 /* ---- queues_ack.c ---- */
 
-/* Handles a write to `ack` or `reject`, like coord_write(). */
+/* Handles a write to `ack` or `reject`, like be_group_write(). */
 MUST_CHECK int queue_write_ack(struct coord_queue *q, enum be_group_file file,
 			       const struct be_caller *caller, const char *text, size_t len,
 			       struct completion *token, struct be_why *why);
@@ -328,17 +327,12 @@ void queue_fail_rejects(struct coord_queue *q, int err, const char *text);
 
 /* ---- queues_worker.c ---- */
 
-void queue_workers_backend(struct queue_backend *ret);
 /* Connects the worker to its topic, if that exists. The next read reports a failure. */
 void worker_try_attach(struct be_worker *w);
 /* Disconnects it, and sets the error for its next read. */
 void worker_detach(struct be_worker *w, int err, const char *text);
 /* Wakes the workers whose takes are replicated now. Returns whether there are any. */
 bool workers_confirm(struct coordinator *c, bool wakes);
-
-/* ---- queues_backlog.c ---- */
-
-void queue_backlog_backend(struct queue_backend *ret);
 
 /* ---- queues_problems.c ---- */
 

@@ -97,9 +97,9 @@ static void stop_waiting(struct coord_queue *q, struct coord_mount *m)
 	timer_arm_by(&q->c->host->timers, &q->c->retry, 0);
 }
 
-void mounts_on_reclaimed(void *ctx, uint32_t node, uint32_t shard)
+void be_queue_on_reclaimed(struct host *host, uint32_t node, uint32_t shard)
 {
-	struct coordinator *c = coordinator_of(ctx);
+	struct coordinator *c = host->groups;
 
 	LIST_FOREACH_SAFE(pos, tmp, &c->queues->calling) {
 		struct coord_queue *q = LIST_ENTRY(pos, struct coord_queue, of_calling);

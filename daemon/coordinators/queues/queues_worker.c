@@ -162,7 +162,7 @@ static void end_leases(struct be_worker *w, enum be_close how)
 		queue_touch(q);
 }
 
-static void close_worker(void *ctx, struct be_worker *w, enum be_close how)
+void be_queue_close(struct be_worker *w, enum be_close how)
 {
 	if (w->queue)
 		end_leases(w, how);
@@ -178,8 +178,8 @@ static void close_worker(void *ctx, struct be_worker *w, enum be_close how)
 	free(w);
 }
 
-static int open_stream(void *ctx, struct be_member *m, const struct be_caller *c, void *owner,
-		       struct be_worker **ret, struct be_why *why)
+int be_queue_open(struct be_member *m, const struct be_caller *c, void *owner,
+		  struct be_worker **ret, struct be_why *why)
 {
 	struct coord_queue *q = m->g->queue;
 	struct be_worker *w = NULL;
@@ -263,7 +263,7 @@ int queues_request(struct host *host, struct be_group *bg, struct word line,
 {
 	struct coord_group *g = coord_group_of(bg);
 	struct be_worker *own = *w && (*w)->queue ? *w : NULL;
-	int r = coord_refuse_away(coordinator_of(host), g, why);
+	int r = coord_refuse_away(host->groups, g, why);
 
 	if (!r && !own)
 		r = g->queue ? worker_new(g->queue, c, owner, &own) : coord_refuse_group(why);
@@ -272,18 +272,18 @@ int queues_request(struct host *host, struct be_group *bg, struct word line,
 	own->on_wake = on_wake;
 	r = set_request(own, line.text, line.len, why);
 	if (own != *w && (r || *w))
-		close_worker(host, r ? own : *w, BE_CLOSE_FINAL);
+		be_queue_close(r ? own : *w, BE_CLOSE_FINAL);
 	if (!r)
 		*w = own;
 	return r;
 }
 
-static int request(void *ctx, struct be_group *g, const char *text, size_t len,
-		   const struct be_caller *c, void *owner, struct be_worker **w,
-		   struct be_receive *ret, struct be_why *why)
+int be_queue_request(struct host *host, struct be_group *g, const char *text, size_t len,
+		     const struct be_caller *c, void *owner, struct be_worker **w,
+		     struct be_receive *ret, struct be_why *why)
 {
 	static const enum view_format formats[] = { VIEW_JSON, VIEW_JSONL, VIEW_BATCH };
-	int r = queues_request(ctx, g, (struct word){ text, len }, c, NULL, owner, w, why);
+	int r = queues_request(host, g, (struct word){ text, len }, c, NULL, owner, w, why);
 
 	if (!r)
 		*ret = (struct be_receive){ formats[(*w)->request.format],
@@ -293,10 +293,10 @@ static int request(void *ctx, struct be_group *g, const char *text, size_t len,
 
 /* ---- Reading ---- */
 
-static void on_read(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos)
+void be_queue_on_read(struct host *host, struct be_worker *w, int32_t tgid, uint64_t pos)
 {
 	w->member->last_tgid = tgid;
-	w->member->read_ms = ((struct host *)ctx)->now_ms;
+	w->member->read_ms = host->now_ms;
 	w->last_tgid = tgid % SESSION_FOREIGN;
 	if (!w->queue || coord_commit_mode(w->member) != BE_COMMIT_NEXT_READ)
 		return;
@@ -311,7 +311,7 @@ static void on_read(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos)
 	}
 }
 
-static void rewind_stream(void *ctx, struct be_worker *w, uint64_t pos)
+void be_queue_rewind(struct be_worker *w, uint64_t pos)
 {
 	LIST_FOREACH_SAFE(link, tmp, &w->leases.leases) {
 		struct queue_entry *e = LIST_ENTRY(link, struct queue_entry, of_holder);
@@ -457,12 +457,12 @@ static int take_notice(struct coord_notice *n, struct be_why *why)
 	return r;
 }
 
-static bool is_restoring(void *ctx, const struct be_worker *w)
+bool be_queue_is_restoring(const struct be_worker *w)
 {
 	return w->queue && (w->queue->is_restoring || w->queue->c->queues->is_draining);
 }
 
-static int take(void *ctx, struct be_worker *w, struct be_take *t, struct be_why *why)
+int be_queue_take(struct be_worker *w, struct be_take *t, struct be_why *why)
 {
 	struct coord_feed *f;
 	int r;
@@ -475,7 +475,7 @@ static int take(void *ctx, struct be_worker *w, struct be_take *t, struct be_why
 		return take_notice(&w->notice, why);
 	r = worker_attach(w, why);
 	f = w->feed;
-	if (r || !f || is_restoring(ctx, w))
+	if (r || !f || be_queue_is_restoring(w))
 		return r ? r : -ENOMSG;
 	if (fund_fill())
 		return -ENOMEM;
@@ -522,7 +522,7 @@ static bool set_clocks(struct be_worker *w, bool run)
 }
 
 /* A lease does not run while its delivery waits for the replicas. */
-static int confirm(void *ctx, struct be_worker *w, struct be_why *why)
+int be_queue_confirm(struct be_worker *w, struct be_why *why)
 {
 	struct coord_queue *q = w->queue;
 	int r;
@@ -530,7 +530,7 @@ static int confirm(void *ctx, struct be_worker *w, struct be_why *why)
 	/* The leases have ended with their topic or their queue. */
 	if (w->notice.err) {
 		w->token = 0;
-		return take(ctx, w, NULL, why);
+		return be_queue_take(w, NULL, why);
 	}
 	if (w->stored_end < 0) {
 		r = w->must_store || q->is_head_changed ? queue_store(q, NULL) : 0;
@@ -577,7 +577,7 @@ bool workers_confirm(struct coordinator *c, bool wakes)
 	return has_any;
 }
 
-static void set_wait(void *ctx, struct be_worker *w, enum be_wait how)
+void be_queue_wait(struct be_worker *w, enum be_wait how)
 {
 	struct coord_feed *f = w->feed;
 
@@ -601,7 +601,7 @@ static void set_wait(void *ctx, struct be_worker *w, enum be_wait how)
 	list_set(&f->watchers, &w->of_watchers, w->polls || w->awaits_scan);
 }
 
-static bool poll_worker(void *ctx, struct be_worker *w)
+bool be_queue_poll(struct be_worker *w)
 {
 	struct be_why why;
 
@@ -622,7 +622,7 @@ static bool poll_worker(void *ctx, struct be_worker *w)
 
 /* ---- Claims ---- */
 
-static void save(void *ctx, const struct be_worker *w, struct buf *out)
+void be_queue_save(const struct be_worker *w, struct buf *out)
 {
 	if (!w->leases.cnt)
 		return;
@@ -638,7 +638,7 @@ static void save(void *ctx, const struct be_worker *w, struct buf *out)
 	}
 }
 
-static int reclaim(void *ctx, struct be_worker *w, const void *data, size_t len)
+int be_queue_reclaim(struct be_worker *w, const void *data, size_t len)
 {
 	struct coord_feed *f = w->feed;
 	const uint8_t *topic_id;
@@ -672,24 +672,7 @@ static int reclaim(void *ctx, struct be_worker *w, const void *data, size_t len)
 	return 0;
 }
 
-static const char *topic_of(void *ctx, const struct be_worker *w)
+const char *be_queue_topic(const struct be_worker *w)
 {
 	return w->request.topic;
-}
-
-void queue_workers_backend(struct queue_backend *ret)
-{
-	ret->open = open_stream;
-	ret->request = request;
-	ret->close = close_worker;
-	ret->on_read = on_read;
-	ret->rewind = rewind_stream;
-	ret->take = take;
-	ret->confirm = confirm;
-	ret->wait = set_wait;
-	ret->poll = poll_worker;
-	ret->is_restoring = is_restoring;
-	ret->topic = topic_of;
-	ret->save = save;
-	ret->reclaim = reclaim;
 }

@@ -87,9 +87,8 @@ static int assign_serial(struct transactions *all, struct be_transaction *t)
 	return 0;
 }
 
-void txn_unref(void *ctx, struct be_transaction *t)
+void be_txn_unref(struct be_transaction *t)
 {
-	(void)ctx;
 	PRE(t->refs);
 	if (--t->refs || !t->deleted)
 		return;
@@ -133,9 +132,9 @@ static int find_session(struct transactions *all, const char *name, const char *
 	return 0;
 }
 
-static int find(void *ctx, const char *name, struct be_transaction **ret)
+int be_txn_find(struct host *host, const char *name, struct be_transaction **ret)
 {
-	struct transactions *all = transactions_for(ctx, name);
+	struct transactions *all = transactions_for(host, name);
 	const char *at = strchr(name, '@');
 	struct txn_id *id;
 
@@ -150,9 +149,9 @@ static int find(void *ctx, const char *name, struct be_transaction **ret)
 	return 0;
 }
 
-static struct be_transaction *next_id(void *ctx, uint32_t shard, const char *after)
+struct be_transaction *be_txn_next(struct host *host, uint32_t shard, const char *after)
 {
-	struct transactions *all = transactions_at(((struct host *)ctx)->transactions, shard);
+	struct transactions *all = transactions_at(host->transactions, shard);
 	uint32_t i = all ? position(all, after) : 0;
 
 	if (all && i < all->id_cnt && !strcmp(all->ids[i]->be.name, after))
@@ -188,10 +187,10 @@ int txn_create(struct transactions *all, const char *name, const struct be_calle
 	return r;
 }
 
-static int create(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
+int be_txn_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,
 		  struct be_why *why)
 {
-	struct transactions *all = transactions_for(ctx, name);
+	struct transactions *all = transactions_for(host, name);
 	struct txn_id *id;
 	int r = topic_name_check(name);
 
@@ -207,13 +206,13 @@ static int create(void *ctx, const char *name, const struct be_caller *c, uint32
 		snprintf(why->text, sizeof(why->text), "the transactional id already exists");
 		return -EEXIST;
 	}
-	if (!all->is_away && !host_topic_find(ctx, all->shards->mode->topic))
+	if (!all->is_away && !host_topic_find(host, all->shards->mode->topic))
 		return -EINPROGRESS;
 	return txn_create(all, name, c, mode, &id);
 }
 
-static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller *c,
-		     struct be_why *why)
+int be_txn_delete(struct host *host, struct be_transaction *t, const struct be_caller *c,
+		  struct be_why *why)
 {
 	struct txn_id *id = t->session ? NULL : txn_id_of(t);
 
@@ -233,15 +232,15 @@ static int remove_id(void *ctx, struct be_transaction *t, const struct be_caller
 			 "the transactional id is in use: a process has its control file open");
 		return -EBUSY;
 	}
-	if (host_check_caller(ctx, c, ACL_OBJECT(ACL_TRANSACTIONAL_ID, t), ACL_DELETE, MAY_OWN,
+	if (host_check_caller(host, c, ACL_OBJECT(ACL_TRANSACTIONAL_ID, t), ACL_DELETE, MAY_OWN,
 			      why))
 		return -EACCES;
 	return txn_remove_id(id->all, id);
 }
 
-static int sync_id(void *ctx, const char *name, struct completion *token)
+int be_txn_sync(struct host *host, const char *name, struct completion *token)
 {
-	struct transactions *all = transactions_for(ctx, name);
+	struct transactions *all = transactions_for(host, name);
 
 	return all ? txn_wait_durable(all, token) : -EHOSTUNREACH;
 }
@@ -294,9 +293,9 @@ void txn_wake(struct transactions *all)
 	buf_fini(&tokens);
 }
 
-static int wait_for_commit(void *ctx, uint32_t shard, struct completion *token)
+int be_txn_wait(struct host *host, uint32_t shard, struct completion *token)
 {
-	struct transactions *all = transactions_at(((struct host *)ctx)->transactions, shard);
+	struct transactions *all = transactions_at(host->transactions, shard);
 	int r = all ? buf_reserve(&all->waiting, sizeof(uint64_t)) : -EHOSTUNREACH;
 
 	/* If records are not durable yet, wait for that instead. */
@@ -320,7 +319,7 @@ void txn_end(struct transactions *all, struct txn_session *s)
 	s->id->be.changed_ms = all->host->now_ms;
 	s->id->session = NULL;
 	s->id = NULL;
-	txn_unref(all->host, &s->be);
+	be_txn_unref(&s->be);
 }
 
 static struct txn_session *begin_session(struct transactions *all, struct txn_id *id,
@@ -378,8 +377,8 @@ static int begins(struct transactions *all, struct be_transaction *t, const stru
 	return 0;
 }
 
-static int open_file(void *ctx, struct be_transaction *t, const struct be_caller *c, bool is_new,
-		     struct be_transaction **ret, struct be_why *why)
+int be_txn_open(struct be_transaction *t, const struct be_caller *c, bool is_new,
+		struct be_transaction **ret, struct be_why *why)
 {
 	struct txn_session *s = t->session ? txn_session_of(t) : txn_id_of(t)->session;
 
@@ -414,10 +413,10 @@ static int open_file(void *ctx, struct be_transaction *t, const struct be_caller
 	return 0;
 }
 
-static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t turn, int32_t tgid,
-			  struct be_transaction **ret)
+int be_txn_resume(struct host *host, const char *name, uint64_t number, uint64_t turn, int32_t tgid,
+		  struct be_transaction **ret)
 {
-	struct transactions *all = transactions_for(ctx, name);
+	struct transactions *all = transactions_for(host, name);
 	struct txn_id *id = txn_find(all, name);
 	struct txn_session *s;
 
@@ -441,7 +440,7 @@ static int resume_session(void *ctx, const char *name, uint64_t number, uint64_t
 	return 0;
 }
 
-static void end_session(void *ctx, struct be_transaction *t)
+void be_txn_end(struct be_transaction *t)
 {
 	if (txn_session_of(t)->id)
 		txn_end(txn_shard_of(t), txn_session_of(t));
@@ -475,12 +474,11 @@ static int check_session(const struct txn_session *s, struct be_why *why)
 	return s->err;
 }
 
-int txn_check(void *ctx, struct be_transaction *t, struct be_why *why)
+int be_txn_check(struct be_transaction *t, struct be_why *why)
 {
 	const struct txn_session *s = txn_session_of(t);
 	int r = check_session(s, why);
 
-	(void)ctx;
 	if (r || s->state == TXN_OPEN)
 		return r;
 	snprintf(why->text, sizeof(why->text), "%s",
@@ -489,7 +487,7 @@ int txn_check(void *ctx, struct be_transaction *t, struct be_why *why)
 	return -EINVAL;
 }
 
-static int begin(void *ctx, struct be_transaction *t, int64_t timeout_ms, struct be_why *why)
+int be_txn_begin(struct be_transaction *t, int64_t timeout_ms, struct be_why *why)
 {
 	struct transactions *all = txn_shard_of(t);
 	int64_t max_ms = all->host->options->config.transaction_timeout_ms;
@@ -588,8 +586,8 @@ void txn_put_open(struct txn_session *s)
 	timer_arm(&s->all->host->timers, &s->timeout, s->deadline_ms);
 }
 
-static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller *c, bool by_other,
-		    struct be_why *why)
+int be_txn_abort(struct be_transaction *t, const struct be_caller *c, bool by_other,
+		 struct be_why *why)
 {
 	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = t->session ? txn_session_of(t) : txn_id_of(t)->session;
@@ -616,7 +614,7 @@ static int abort_it(void *ctx, struct be_transaction *t, const struct be_caller 
 }
 
 /* A deposed coordinator cannot replicate a record. */
-static int confirm(void *ctx, struct be_transaction *t, struct completion *token)
+int be_txn_confirm(struct be_transaction *t, struct completion *token)
 {
 	struct transactions *all = txn_shard_of(t);
 	struct txn_id *id = t->session ? txn_session_of(t)->id : txn_id_of(t);
@@ -624,27 +622,4 @@ static int confirm(void *ctx, struct be_transaction *t, struct completion *token
 	if (!all->shards->mode->has_successors || !id || id->be.deleted)
 		return 0;
 	return txn_write_id(all, id, false) ? -EHOSTUNREACH : txn_wait_durable(all, token);
-}
-
-void transactions_backend(struct transaction_backend *ret)
-{
-	ret->find = find;
-	ret->by_serial = txn_by_serial;
-	ret->next = next_id;
-	ret->unref = txn_unref;
-	ret->create = create;
-	ret->delete = remove_id;
-	ret->sync = sync_id;
-	ret->confirm = confirm;
-	ret->open = open_file;
-	ret->resume = resume_session;
-	ret->wait = wait_for_commit;
-	ret->end = end_session;
-	ret->check = txn_check;
-	ret->begin = begin;
-	ret->abort = abort_it;
-	ret->prepare = txn_prepare;
-	ret->commit = txn_commit;
-	ret->was_committed = txn_was_committed;
-	txn_buffer_backend(ret);
 }

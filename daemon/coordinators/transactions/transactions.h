@@ -78,7 +78,5 @@ uint64_t transactions_user_bytes(const struct txn_shards *shards, uint32_t uid);
  * checks that there is such a commit on this broker. */
 MUST_CHECK int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid,
 					 bool applies, struct be_why *why);
-/* Fills in the mount's table of transaction operations. */
-void transactions_backend(struct transaction_backend *ret);
 
 #endif

@@ -63,7 +63,7 @@ static int check_room(const struct transactions *all, const struct txn_session *
 	return 0;
 }
 
-static int room(void *ctx, struct be_transaction *t, const struct record *recs, uint32_t cnt,
+int be_txn_room(struct be_transaction *t, const struct record *recs, uint32_t cnt,
 		struct be_why *why)
 {
 	size_t more = 0;
@@ -151,9 +151,9 @@ static int check_len(const struct record *recs, const struct iovec *iov, int iov
 	return -EMSGSIZE;
 }
 
-static int append(void *ctx, struct be_transaction *t, struct be_partition *p,
-		  const struct record *recs, const struct iovec *iov, int iov_cnt, uint32_t cnt,
-		  const struct be_numbered *n, struct be_why *why)
+static int append(struct be_transaction *t, struct be_partition *p, const struct record *recs,
+		  const struct iovec *iov, int iov_cnt, uint32_t cnt, const struct be_numbered *n,
+		  struct be_why *why)
 {
 	struct txn_session *s = txn_session_of(t);
 	const struct txn_batch b = { .topic = p->topic->name,
@@ -166,7 +166,7 @@ static int append(void *ctx, struct be_transaction *t, struct be_partition *p,
 	struct txn_part *part;
 	size_t old_len;
 	uint64_t len = 0;
-	int r = txn_check(ctx, t, why);
+	int r = be_txn_check(t, why);
 
 	if (!r)
 		r = part_check(p, why) ?: check_len(recs, iov, iov_cnt, cnt, &len, why);
@@ -190,21 +190,20 @@ static int append(void *ctx, struct be_transaction *t, struct be_partition *p,
 	return 0;
 }
 
-static int append_records(void *ctx, struct be_transaction *t, struct be_partition *p,
-			  const struct record *recs, uint32_t cnt, const struct be_numbered *n,
-			  struct be_why *why)
+int be_txn_append(struct be_transaction *t, struct be_partition *p, const struct record *recs,
+		  uint32_t cnt, const struct be_numbered *n, struct be_why *why)
 {
-	return append(ctx, t, p, recs, NULL, 0, cnt, n, why);
+	return append(t, p, recs, NULL, 0, cnt, n, why);
 }
 
-static int append_lines(void *ctx, struct be_transaction *t, struct be_partition *p,
-			const struct iovec *iov, int iov_cnt, uint32_t cnt, struct be_why *why)
+int be_txn_append_lines(struct be_transaction *t, struct be_partition *p, const struct iovec *iov,
+			int iov_cnt, uint32_t cnt, struct be_why *why)
 {
 	int r = p->topic->schema ? part_check_lines(p->topic, iov, iov_cnt, why) : 0;
 
 	return r ? r
-		 : append(ctx, t, p, NULL, iov, iov_cnt, cnt,
-			  &(struct be_numbered){ .producer = -1 }, why);
+		 : append(t, p, NULL, iov, iov_cnt, cnt, &(struct be_numbered){ .producer = -1 },
+			  why);
 }
 
 static struct txn_part *offsets_for(struct txn_session *s, struct be_group *g)
@@ -253,16 +252,15 @@ static int check_remotely(struct transactions *all, struct txn_session *s, const
 	return -EINPROGRESS;
 }
 
-static int put_offsets(void *ctx, struct be_transaction *t, struct be_group *g,
-		       const struct be_caller *caller, const char *text, size_t len,
-		       struct be_why *why)
+int be_txn_offsets(struct be_transaction *t, struct be_group *g, const struct be_caller *caller,
+		   const char *text, size_t len, struct be_why *why)
 {
 	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = txn_session_of(t);
 	struct txn_part *part;
 	uint32_t cnt = 0;
 	size_t old_len;
-	int r = txn_check(ctx, t, why);
+	int r = be_txn_check(t, why);
 
 	if (!r)
 		r = coordinator_permit_offsets(all->host->groups, caller, text, len, why);
@@ -324,14 +322,13 @@ static void put_parts(const struct txn_session *s, struct buf *out)
 	buf_put_str(out, "]");
 }
 
-static int put_text(void *ctx, struct be_transaction *t, struct buf *out)
+int be_txn_text(struct be_transaction *t, struct buf *out)
 {
 	static const char *const states[] = { "none", "open", "committing" };
 	const struct txn_session *s = t->session ? txn_session_of(t) : txn_id_of(t)->session;
 	const struct txn_id *id = t->session ? s->id : txn_id_of(t);
 	enum txn_state state = s ? s->state : TXN_NONE;
 
-	(void)ctx;
 	if (!s && id->producer) {
 		txn_producer_text(id, out);
 		return buf_err(out);
@@ -354,13 +351,4 @@ static int put_text(void *ctx, struct be_transaction *t, struct buf *out)
 	}
 	buf_put_str(out, "}\n");
 	return buf_err(out);
-}
-
-void txn_buffer_backend(struct transaction_backend *ret)
-{
-	ret->room = room;
-	ret->append = append_records;
-	ret->append_lines = append_lines;
-	ret->offsets = put_offsets;
-	ret->text = put_text;
 }

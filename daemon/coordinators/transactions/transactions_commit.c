@@ -86,14 +86,14 @@ static int check_room(struct transactions *all, const struct txn_session *s, str
 	return r;
 }
 
-int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, struct be_why *why)
+int be_txn_prepare(struct be_transaction *t, struct be_commit *ret, struct be_why *why)
 {
 	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = CONTAINER_OF(t, struct txn_session, be);
 	struct be_commit c = { .session = t->session, .turn = t->turn };
 	const struct txn_part *only = NULL;
 	bool has_records = false;
-	int r = txn_check(ctx, t, why);
+	int r = be_txn_check(t, why);
 
 	if (r)
 		return r;
@@ -127,7 +127,7 @@ int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret, stru
 
 /* ---- A single batch ---- */
 
-/* One append is atomic without a decision. txn_was_committed() finds it by its label. */
+/* One append is atomic without a decision. be_txn_was_committed() finds it by its label. */
 static int append_directly(const struct txn_part *p, int64_t number)
 {
 	const struct part_origin from = {
@@ -166,11 +166,10 @@ int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_
 	return 0;
 }
 
-bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c)
+bool be_txn_was_committed(struct host *host, struct be_transaction *t, const struct be_commit *c)
 {
 	const struct txn_id *id = CONTAINER_OF(t, struct txn_session, be)->id;
-	struct be_topic *topic = c->topic ? host_topic_by_serial(ctx, c->topic) : NULL;
-	struct host *host = ctx;
+	struct be_topic *topic = c->topic ? host_topic_by_serial(host, c->topic) : NULL;
 	struct be_why why;
 	bool found = false, was;
 
@@ -301,7 +300,7 @@ static void respond(struct txn_stage *st, struct txn_session *s, int err, const 
 {
 	struct transactions *all = st->all;
 
-	txn_unref(all->host, &s->be);
+	be_txn_unref(&s->be);
 	if (all->host->fs)
 		complete(st->token, err, why);
 	txn_wake(all);
@@ -386,8 +385,8 @@ static int begin_stage(struct transactions *all, struct txn_session *s, int64_t 
 	return -EINPROGRESS;
 }
 
-int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
-	       struct completion *token, struct be_why *why)
+int be_txn_commit(struct be_transaction *t, const struct be_commit *c, struct completion *token,
+		  struct be_why *why)
 {
 	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = txn_session_of(t);

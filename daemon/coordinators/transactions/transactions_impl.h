@@ -294,7 +294,6 @@ static inline bool txn_is_quarantined(const char *name)
 MUST_CHECK int txn_home(struct transactions *all, struct be_partition **ret);
 /* The id's shard after the spread. Only in a cluster. */
 uint32_t txn_final_shard(struct host *host, const char *name);
-struct be_transaction *txn_by_serial(void *ctx, uint64_t serial);
 
 /* transactions_switch.c */
 void txn_switch_step(struct txn_shards *shards);
@@ -322,27 +321,17 @@ void txn_drop(struct transactions *all, struct txn_session *s);
 /* Ends the session. A commit that is in progress continues. */
 void txn_end(struct transactions *all, struct txn_session *s);
 void txn_part_free(struct transactions *all, struct txn_part *p);
-void txn_unref(void *ctx, struct be_transaction *t);
-/* As transaction_backend.check. */
-MUST_CHECK int txn_check(void *ctx, struct be_transaction *t, struct be_why *why);
 /* Retries the requests that wait for a commit. */
 void txn_wake(struct transactions *all);
 /* Removes all ids and sessions from memory. */
 void txn_clear(struct transactions *all);
 
 /* transactions_buffer.c: writes and `state` */
-void txn_buffer_backend(struct transaction_backend *ret);
 /* One element of "participants". */
 void txn_put_part_text(const struct be_partition *p, uint32_t cnt, struct buf *out);
 void txn_put_group_text(const struct be_group *g, uint32_t cnt, struct buf *out);
 
 /* transactions_commit.c */
-/* As transaction_backend.prepare, .commit and .was_committed. */
-MUST_CHECK int txn_prepare(void *ctx, struct be_transaction *t, struct be_commit *ret,
-			   struct be_why *why);
-MUST_CHECK int txn_commit(void *ctx, struct be_transaction *t, const struct be_commit *c,
-			  struct completion *token, struct be_why *why);
-bool txn_was_committed(void *ctx, struct be_transaction *t, const struct be_commit *c);
 /* Sets *ret to whether a local log has the batch with that label, or may have had it once. */
 MUST_CHECK int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_t idx,
 			      bool *ret);

@@ -24,9 +24,9 @@ struct transactions *transactions_for(const struct host *host, const char *name)
 	return transactions_at(host->transactions, transactions_shard_of(host, name));
 }
 
-struct be_transaction *txn_by_serial(void *ctx, uint64_t serial)
+struct be_transaction *be_txn_by_serial(struct host *host, uint64_t serial)
 {
-	const struct txn_shards *shards = ((struct host *)ctx)->transactions;
+	const struct txn_shards *shards = host->transactions;
 	struct transactions *all =
 		shards ? transactions_at(shards, (uint32_t)(serial % shards->cnt)) : NULL;
 	struct be_transaction *t = all ? serials_find(&all->serials, serial) : NULL;

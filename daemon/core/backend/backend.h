@@ -1,6 +1,7 @@
 /*
  * The interface between the broker and the file layer, and the types that the file layer, the Kafka
- * requests and the coordinators share. daemon/broker/broker.c fills in the tables.
+ * requests and the coordinators share. Each subject has its own backend_*.h, whose functions the
+ * module that owns the subject defines. To the file layer, struct host is opaque.
  *
  * Everything runs on the one thread that owns the mount. A change that cannot be answered at once
  * returns -EINPROGRESS and is answered later through fs_on_done() with the token that was given.
@@ -15,6 +16,8 @@
 #include "lib/quota/limiter.h"
 #include "lib/quota/memory.h"
 #include "replication/part.h"
+
+struct host;
 
 /* When a group's stream commits. The values after the first are those of the setting `commit`. */
 enum be_commit_mode {
@@ -73,7 +76,7 @@ struct be_transaction {
 	struct list files;
 };
 
-/* These accept NULL. The backend's tables release the references. */
+/* These accept NULL. The backend's unref functions release the references. */
 static inline void topic_ref(struct be_topic *t)
 {
 	if (t)
@@ -158,55 +161,49 @@ static inline bool be_is_unique(const char *text, size_t len)
 	return (len == 6 || len == 7) && !memcmp(text, "unique\n", len);
 }
 
+/* The parts of the broker that the file layer uses directly. All are borrowed. */
 struct backend {
-	void *ctx;
-	/* Whether this is a client-only mount whose certificate lists its users. */
-	bool (*is_restricted)(void *ctx);
-	/* One table per subject, each in its own backend_*.h. Borrowed. */
-	const struct topic_backend *topics;
-	const struct group_backend *groups;
-	const struct queue_backend *queues;
-	const struct producer_backend *producers;
-	const struct transaction_backend *transactions;
-	const struct schema_backend *schemas;
-	const struct value_backend *values;
-	const struct access_backend *access;
-	const struct link_backend *links;
+	struct host *host;
 	struct parts *parts;
 	struct limiter *limiter;
 	struct memory *memory;
 	struct timers *timers;
-	struct streams *streams;      /* lib/protocol/stream.h */
-	int64_t (*now_ms)(void *ctx); /* CLOCK_REALTIME */
-
-	/* A write to cluster/control. 0, -EINPROGRESS (token), or an errno with why. */
-	int (*cluster_control)(void *ctx, const struct be_caller *c, const char *text, size_t len,
-			       struct completion *token, struct be_why *why);
-
-	/* Appends the text to out. t is NULL where it is not a topic's. 0 or an errno. */
-	int (*text)(void *ctx, enum be_text what, struct be_topic *t, struct buf *out);
-	/* Asks the other brokers for their problems. Returns -EINPROGRESS, and completes the token
-	 * within two seconds. NULL if there are no other brokers. */
-	int (*health_gather)(void *ctx, struct completion *token);
-	/* Appends the lines of `health` that the caller may see. 0 or -ENOMEM. */
-	int (*health_print)(void *ctx, const struct be_caller *c, struct buf *out);
-	/* The same two for cluster/stats. */
-	int (*stats_gather)(void *ctx, struct completion *token);
-	int (*stats_print)(void *ctx, struct buf *out);
-	/* Optional. If true, a reader calls metrics_prepare(), which returns -EINPROGRESS, and
-	 * takes BE_TEXT_METRICS when the token completes. */
-	bool (*metrics_are_sliced)(void *ctx);
-	int (*metrics_prepare)(void *ctx, struct completion *token);
-	/* For statfs. */
-	void (*space)(void *ctx, uint64_t *ret_total, uint64_t *ret_free);
-
-	/* ---- Forwarding in a cluster ---- */
-	uint32_t node;	    /* this broker */
-	int64_t timeout_ms; /* request.timeout.ms */
-	bool (*broker_is_live)(void *ctx, uint32_t node);
-	/* To the mount of another broker, or of this one. May be lost. */
-	void (*remote)(void *ctx, uint32_t node, const struct remote_head *head, const void *data,
-		       size_t len);
+	struct streams *streams; /* lib/protocol/stream.h */
+	uint32_t node;		 /* this broker */
+	int64_t timeout_ms;	 /* request.timeout.ms */
 };
+
+/* Whether this is a client-only mount whose certificate lists its users. */
+bool be_is_restricted(struct host *host);
+/* CLOCK_REALTIME, as of this round. */
+int64_t be_now_ms(struct host *host);
+
+/* A write to cluster/control. Either all of its lines are executed or none is. Returns 0,
+ * -EINPROGRESS (token), or an errno with why. */
+int be_cluster_control(struct host *host, const struct be_caller *c, const char *text, size_t len,
+		       struct completion *token, struct be_why *why);
+
+/* Appends the text to out. t is NULL where it is not a topic's. 0 or an errno. */
+int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf *out);
+/* Asks the other brokers for their problems. Returns -EINPROGRESS, and completes the token
+ * within two seconds. Requires a cluster. */
+int be_health_gather(void *host, struct completion *token);
+/* Appends the lines of `health` that the caller may see. 0 or -ENOMEM. */
+int be_health_print(struct host *host, const struct be_caller *c, struct buf *out);
+/* The same two for cluster/stats. */
+int be_stats_gather(void *host, struct completion *token);
+int be_stats_print(struct host *host, struct buf *out);
+/* If true, a reader calls be_metrics_prepare(), which returns -EINPROGRESS, and
+ * takes BE_TEXT_METRICS when the token completes. */
+bool be_metrics_are_sliced(struct host *host);
+int be_metrics_prepare(void *host, struct completion *token);
+/* For statfs. */
+void be_space(struct host *host, uint64_t *ret_total, uint64_t *ret_free);
+
+/* ---- Forwarding in a cluster ---- */
+bool cluster_is_live(struct host *host, uint32_t node);
+/* To the mount of another broker, or of this one. May be lost. */
+void cluster_remote(struct host *host, uint32_t node, const struct remote_head *head,
+		    const void *data, size_t len);
 
 #endif

@@ -52,183 +52,179 @@ struct be_joined {
 /* The session numbers of forwarded requests have 14 bits for the shard. */
 #define GROUP_SHARDS_MAX 4096U
 
-struct group_backend {
-	void *ctx;
+/* The number of shards. It starts at 1 and rises at most once, to GROUP_SHARDS_MAX or less. */
+uint32_t be_group_shard_cnt(struct host *host);
+/* The node ID of a shard's coordinator, or 0 if there is none at the moment. Each shard also has a
+ * share of the transactional ids. */
+uint32_t be_group_node(struct host *host, uint32_t shard, bool is_asked);
 
-	/* The number of shards. It starts at 1 and rises at most once, to GROUP_SHARDS_MAX or less.
-	 */
-	uint32_t (*shard_cnt)(void *ctx);
-	/* The node ID of a shard's coordinator, or 0 if there is none at the moment. */
-	uint32_t (*node)(void *ctx, uint32_t shard, bool is_asked);
+/* ---- Groups. The first eight calls work like those for topics ---- */
+struct be_group *be_group_find(struct host *host, const char *name);
+struct be_group *be_group_by_serial(struct host *host, uint64_t serial);
+struct be_group *be_group_next(struct host *host, const char *after);
+void be_group_unref(struct host *host, struct be_group *g);
+int be_group_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,
+		    struct completion *token, struct be_why *why);
+int be_group_delete(struct host *host, struct be_group *g, const struct be_caller *c,
+		    struct completion *token, struct be_why *why);
+int be_group_config(struct host *host, struct be_group *g, const struct be_caller *c,
+		    const char *text, size_t len, struct completion *token, struct be_why *why);
+int be_group_perm(struct host *host, struct be_group *g, const struct be_caller *c,
+		  const struct be_perm *perm, struct completion *token, struct be_why *why);
+/* Whether this write to `config` needs the coordinator's consent, which be_group_check_empty()
+ * gives or refuses with -EBUSY. */
+bool be_group_changes_mode(struct be_group *g, const char *text, size_t len);
+int be_group_check_empty(struct host *host, struct be_group *g, struct be_why *why);
+/*
+ * Handles a write to a control file, atomically. For BE_GROUP_OFFSET, t and partition
+ * select the offset. c->tgid must be set. Returns 0, -EINPROGRESS or an errno with why.
+ */
+int be_group_write(struct host *host, struct be_group *g, enum be_group_file file,
+		   const struct be_caller *c, struct be_topic *t, uint32_t partition,
+		   const char *text, size_t len, struct completion *token, struct be_why *why);
+/* Waits until the group's writes would survive the loss of this broker. Returns 0, -ENOMEM or
+ * -EINPROGRESS. The token completes with -EHOSTUNREACH if the coordinator moves. */
+int be_group_keep(struct host *host, struct be_group *g, struct completion *token);
+/* Syncs all of the group's commits to disk. */
+int be_group_fsync(struct host *host, struct be_group *g, struct completion *token);
+/* be_group_text() renders config, state or lag, and returns -EAGAIN while logs are being recovered.
+ * be_member_text() renders one member, or returns -ENOENT. The id "self" means the caller's own
+ * member, and requires c->tgid. Both omit the topics that are hidden from a login. */
+int be_group_text(struct host *host, enum be_text what, struct be_group *g,
+		  const struct be_caller *c, struct buf *out, struct be_why *why);
+/* Fails with -EACCES if the caller is a login that may not describe the topic. */
+int be_group_check_shown(struct host *host, const struct be_caller *c, struct be_topic *t,
+			 struct be_why *why);
+int be_member_text(struct host *host, struct be_group *g, const char *id, const struct be_caller *c,
+		   struct buf *out);
+/* Iterates over the members in join order. Returns the id of the member after *slot and updates
+ * *slot, or returns NULL at the end. Start with UINT32_MAX. */
+const char *be_member_id_next(struct be_group *g, uint32_t *slot);
+/* The text of offsets/T/P, which is empty if no offset is committed. */
+int be_group_offset_text(struct host *host, struct be_group *g, struct be_topic *t,
+			 uint32_t partition, struct buf *out, struct be_why *why);
+/* Whether the topic or partition has a committed offset. Used for listings. */
+bool be_group_has_offsets(struct host *host, struct be_group *g, struct be_topic *t);
+bool be_group_has_offset(struct host *host, struct be_group *g, struct be_topic *t,
+			 uint32_t partition);
 
-	/* ---- Groups. The first eight calls work like those of topic_backend ---- */
-	struct be_group *(*find)(void *ctx, const char *name);
-	struct be_group *(*by_serial)(void *ctx, uint64_t serial);
-	struct be_group *(*next)(void *ctx, const char *after);
-	void (*unref)(void *ctx, struct be_group *g);
-	int (*create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-		      struct completion *token, struct be_why *why);
-	int (*delete)(void *ctx, struct be_group *g, const struct be_caller *c,
-		      struct completion *token, struct be_why *why);
-	int (*config)(void *ctx, struct be_group *g, const struct be_caller *c, const char *text,
-		      size_t len, struct completion *token, struct be_why *why);
-	int (*perm)(void *ctx, struct be_group *g, const struct be_caller *c,
-		    const struct be_perm *perm, struct completion *token, struct be_why *why);
-	/*
-	 * Handles a write to a control file, atomically. For BE_GROUP_OFFSET, t and partition
-	 * select the offset. c->tgid must be set. Returns 0, -EINPROGRESS or an errno with why.
-	 */
-	int (*write)(void *ctx, struct be_group *g, enum be_group_file file,
-		     const struct be_caller *c, struct be_topic *t, uint32_t partition,
-		     const char *text, size_t len, struct completion *token, struct be_why *why);
-	/* Waits until the group's writes would survive the loss of this broker. Returns 0, -ENOMEM
-	 * or -EINPROGRESS. The token completes with -EHOSTUNREACH if the coordinator moves. */
-	int (*keep)(void *ctx, struct be_group *g, struct completion *token);
-	/* Syncs all of the group's commits to disk. */
-	int (*fsync)(void *ctx, struct be_group *g, struct completion *token);
-	/* text() renders config, state or lag, and returns -EAGAIN while logs are being recovered.
-	 * member_text() renders one member, or returns -ENOENT. The id "self" means the caller's
-	 * own member, and requires c->tgid. Both omit the topics that are hidden from a login. */
-	int (*text)(void *ctx, enum be_text what, struct be_group *g, const struct be_caller *c,
-		    struct buf *out, struct be_why *why);
-	/* Fails with -EACCES if the caller is a login that may not describe the topic. */
-	int (*check_shown)(void *ctx, const struct be_caller *c, struct be_topic *t,
-			   struct be_why *why);
-	int (*member_text)(void *ctx, struct be_group *g, const char *id, const struct be_caller *c,
-			   struct buf *out);
-	/* Iterates over the members in join order. Returns the id of the member after *slot and
-	 * updates *slot, or returns NULL at the end. Start with UINT32_MAX. */
-	const char *(*member_id_next)(void *ctx, struct be_group *g, uint32_t *slot);
-	/* The text of offsets/T/P, which is empty if no offset is committed. */
-	int (*offset_text)(void *ctx, struct be_group *g, struct be_topic *t, uint32_t partition,
-			   struct buf *out, struct be_why *why);
-	/* Whether the topic or partition has a committed offset. Used for listings. */
-	bool (*has_offsets)(void *ctx, struct be_group *g, struct be_topic *t);
-	bool (*has_offset)(void *ctx, struct be_group *g, struct be_topic *t, uint32_t partition);
-
-	/* ---- Members ---- */
-	/*
-	 * Joins the group for a stream, topics/T. A missing topic is not an error, but leaves a
-	 * note for `errors` in why. `owner` is opaque, and is passed back to fs_on_member(). Fails
-	 * with -EACCES, -ENOENT (the group was deleted), -ENOSPC or -ENOMEM.
-	 */
-	int (*member_open)(void *ctx, struct be_group *g, const char *topic,
-			   const struct be_caller *c, void *owner, struct be_member **ret,
-			   struct be_why *why);
-	/*
-	 * Handles a write to `join`. If *m is NULL, joins the group and sets *m. Otherwise the text
-	 * changes the subscription, or is a heartbeat if it is an empty line. Missing topics are
-	 * noted as in member_open(). Fails with -EINVAL, -EEXIST, -EACCES or -ESTALE.
-	 */
-	int (*member_join)(void *ctx, struct be_group *g, const char *text, size_t len,
-			   const struct be_caller *c, void *owner, struct be_member **m,
-			   struct be_why *why);
-	/* The member's id, valid until the next call; "" if it is no longer a member. */
-	const char *(*member_id)(void *ctx, const struct be_member *m);
-	/* Reattaches a stream that the previous process opened as member `id`. Returns -ENOENT if
-	 * that member does not exist. Call members_resumed() after the last file, to remove the
-	 * members that were not reattached. */
-	int (*member_resume)(void *ctx, struct be_group *g, const char *id, const char *topic,
-			     const struct be_caller *c, void *owner, struct be_member **ret);
-	/* member_resume() for `join`. */
-	int (*member_rejoin)(void *ctx, struct be_group *g, const char *id,
-			     const struct be_joined *was, const struct be_caller *c, void *owner,
-			     struct be_member **ret);
-	void (*members_resumed)(void *ctx);
-	/* The file was closed (RELEASE). Frees m. */
-	void (*member_close)(void *ctx, struct be_member *m, enum be_close how);
-	/* The member's mount shuts down. The member leaves, although its file is still open. */
-	void (*member_quit)(void *ctx, struct be_member *m);
-	/* Returns the ID under which the member has last joined, even if it was removed since. */
-	const char *(*member_claim)(void *ctx, const struct be_member *m, struct be_claim *ret);
-	/* Reattaches a file from another coordinator or session: a stream of `topic`, or `join`
-	 * with `was`. If the group no longer has the member, member_refuses() is true, and the next
-	 * read joins again. */
-	int (*member_reclaim)(void *ctx, struct be_group *g, const char *id,
-			      const struct be_claim *claim, const char *topic,
-			      const struct be_joined *was, const struct be_caller *c, void *owner,
-			      struct be_member **ret, struct be_why *why);
-	/* Gets the caller that has joined. Appends its name and groups as remote_put_caller() does.
-	 */
-	void (*member_caller)(void *ctx, const struct be_member *m, struct buf *out,
-			      struct be_caller *ret);
-	/* Whether the member has had p without a seek or an interruption since that stamp. */
-	bool (*member_has_kept)(void *ctx, const struct be_member *m, const struct be_partition *p,
-				uint64_t stamp);
-	/* Under the previous coordinator, it has read p up to `end`, in that leader epoch. */
-	void (*member_has_read)(const struct be_member *m, const struct be_partition *p,
-				int64_t end, int32_t epoch);
-	/* Whether its next manual commit of p may cover records that the log has lost.
-	 * member_keep_loss() passes that on to the next coordinator. */
-	bool (*member_has_loss)(const struct be_member *m, const struct be_partition *p);
-	void (*member_keep_loss)(const struct be_member *m, const struct be_partition *p);
-	/* The node has answered a roll call: it has reopened all its files of the shard. */
-	void (*members_reclaimed)(void *ctx, uint32_t node, uint32_t shard);
-	/* The leader epoch of the record before off, or -1. */
-	int32_t (*epoch_before)(struct be_partition *p, int64_t off);
-	/*
-	 * Call when process tgid starts a read. Counts as a heartbeat, and brings the group's
-	 * assignment up to date. Returns -ESTALE with why if the group was deleted, if the member
-	 * is fenced (on every read), or if it was expelled (once, after it has rejoined).
-	 */
-	int (*member_begin)(void *ctx, struct be_member *m, int32_t tgid, struct be_why *why);
-	/* Whether member_begin() would fail. poll then reports the file as readable. */
-	bool (*member_refuses)(void *ctx, struct be_member *m);
-	/* Report that the read was parked, was interrupted while parked, or was answered. */
-	void (*member_waits)(void *ctx, struct be_member *m);
-	void (*member_interrupted)(void *ctx, struct be_member *m);
-	void (*member_answered)(void *ctx, struct be_member *m);
-	/* For `join`: appends the current generation's assignment line and marks it as delivered.
-	 * Returns -ENOMSG if there is no new line. */
-	int (*member_line)(void *ctx, struct be_member *m, struct buf *out);
-	bool (*member_has_line)(void *ctx, struct be_member *m);
-	/* For a stream: stores up to max assigned partitions in ret, and returns the total
-	 * number. */
-	unsigned (*member_shares)(void *ctx, struct be_member *m, struct be_share *ret,
-				  unsigned max);
-	/* Whether the member has every partition that the current assignment gives it. */
-	bool (*member_is_settled)(void *ctx, struct be_member *m);
-	/* Call when the member has nothing to read. Returns -ENOMSG if the read should wait, or
-	 * -EACCES with why if the member may not read its topic. */
-	int (*member_idle)(void *ctx, struct be_member *m, struct be_why *why);
-	/*
-	 * Finds the starting offset of a newly assigned partition: the committed offset, or the one
-	 * that auto.offset.reset selects. Returns -ESTALE with why, once, if retention has deleted
-	 * the offset, the offset is past the end, or the reset policy is none. *ret_offset is then
-	 * the offset to resume at. Returns -EINPROGRESS while a commit for the partition is
-	 * pending, and fs_on_member() follows. Also fails with -EACCES, -EIO or -EAGAIN (not in the
-	 * page cache).
-	 */
-	int (*member_position)(void *ctx, struct be_member *m, struct be_partition *p,
-			       int64_t *ret_offset, struct be_why *why);
-	/* Call when reporting to the consumer that it skips unread records of p. The group gets
-	 * this error only once. If other partitions are affected too, why is extended to say so. */
-	void (*member_resumes)(void *ctx, struct be_member *m, struct be_partition *p,
-			       struct be_why *why);
-	/* If counts_deliveries is set: whether the failed record at off is still in its retry
-	 * backoff. fs_on_member() signals when to ask again. */
-	bool (*member_rests)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off);
-	/*
-	 * If counts_deliveries is set, call this before delivering the record at off.
-	 *
-	 *   0             the delivery is counted; deliver the record
-	 *   -ENOMSG       the record has become a dead-letter record; skip it
-	 *   -EINPROGRESS  the count is being recorded; retry after fs_on_member()
-	 *   -EBUSY        the record is being dead-lettered; retry after fs_on_member()
-	 *   other errors  do not deliver the record
-	 */
-	int (*member_deliver)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off,
-			      struct be_why *why);
-	/* Call before the reply that delivers the records before off. In `on-read` mode this
-	 * commits them, and they must not be delivered if it fails. */
-	int (*member_given)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off,
-			    struct be_why *why);
-	/* The records before off are processed. Commits them in `next-read` mode, and completes a
-	 * revocation that waits for them. A failed commit is retried with the next one. */
-	void (*member_dealt)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off);
-	/* The member has processed all of p, and compaction removed the records just before off,
-	 * the log end. Commits off unless the group commits manually. */
-	void (*member_drained)(void *ctx, struct be_member *m, struct be_partition *p, int64_t off);
-};
+/* ---- Members ---- */
+/*
+ * Joins the group for a stream, topics/T. A missing topic is not an error, but leaves a
+ * note for `errors` in why. `owner` is opaque, and is passed back to fs_on_member(). Fails
+ * with -EACCES, -ENOENT (the group was deleted), -ENOSPC or -ENOMEM.
+ */
+int be_member_open(struct host *host, struct be_group *g, const char *topic,
+		   const struct be_caller *c, void *owner, struct be_member **ret,
+		   struct be_why *why);
+/*
+ * Handles a write to `join`. If *m is NULL, joins the group and sets *m. Otherwise the text
+ * changes the subscription, or is a heartbeat if it is an empty line. Missing topics are
+ * noted as in be_member_open(). Fails with -EINVAL, -EEXIST, -EACCES or -ESTALE.
+ */
+int be_member_join(struct host *host, struct be_group *g, const char *text, size_t len,
+		   const struct be_caller *c, void *owner, struct be_member **m,
+		   struct be_why *why);
+/* The member's id, valid until the next call; "" if it is no longer a member. */
+const char *be_member_id(const struct be_member *m);
+/* Reattaches a stream that the previous process opened as member `id`. Returns -ENOENT if that
+ * member does not exist. Call be_members_resumed() after the last file, to remove the members that
+ * were not reattached. */
+int be_member_resume(struct host *host, struct be_group *g, const char *id, const char *topic,
+		     const struct be_caller *c, void *owner, struct be_member **ret);
+/* be_member_resume() for `join`. */
+int be_member_rejoin(struct host *host, struct be_group *g, const char *id,
+		     const struct be_joined *was, const struct be_caller *c, void *owner,
+		     struct be_member **ret);
+void be_members_resumed(struct host *host);
+/* The file was closed (RELEASE). Frees m. */
+void be_member_close(struct host *host, struct be_member *m, enum be_close how);
+/* The member's mount shuts down. The member leaves, although its file is still open. */
+void be_member_quit(struct host *host, struct be_member *m);
+/* Returns the ID under which the member has last joined, even if it was removed since. */
+const char *be_member_claim(const struct be_member *m, struct be_claim *ret);
+/* Reattaches a file from another coordinator or session: a stream of `topic`, or `join` with `was`.
+ * If the group no longer has the member, be_member_refuses() is true, and the next read joins
+ * again. */
+int be_member_reclaim(struct host *host, struct be_group *g, const char *id,
+		      const struct be_claim *claim, const char *topic, const struct be_joined *was,
+		      const struct be_caller *c, void *owner, struct be_member **ret,
+		      struct be_why *why);
+/* Gets the caller that has joined. Appends its name and groups as remote_put_caller() does. */
+void be_member_caller(const struct be_member *m, struct buf *out, struct be_caller *ret);
+/* Whether the member has had p without a seek or an interruption since that stamp. */
+bool be_member_has_kept(const struct be_member *m, const struct be_partition *p, uint64_t stamp);
+/* Under the previous coordinator, it has read p up to `end`, in that leader epoch. */
+void be_member_has_read(const struct be_member *m, const struct be_partition *p, int64_t end,
+			int32_t epoch);
+/* Whether its next manual commit of p may cover records that the log has lost.
+ * be_member_keep_loss() passes that on to the next coordinator. */
+bool be_member_has_loss(const struct be_member *m, const struct be_partition *p);
+void be_member_keep_loss(const struct be_member *m, const struct be_partition *p);
+/* The node has answered a roll call: it has reopened all its files of the shard. */
+void be_members_reclaimed(struct host *host, uint32_t node, uint32_t shard);
+/* The leader epoch of the record before off, or -1. */
+int32_t be_epoch_before(struct be_partition *p, int64_t off);
+/*
+ * Call when process tgid starts a read. Counts as a heartbeat, and brings the group's
+ * assignment up to date. Returns -ESTALE with why if the group was deleted, if the member
+ * is fenced (on every read), or if it was expelled (once, after it has rejoined).
+ */
+int be_member_begin(struct host *host, struct be_member *m, int32_t tgid, struct be_why *why);
+/* Whether be_member_begin() would fail. poll then reports the file as readable. */
+bool be_member_refuses(struct be_member *m);
+/* Report that the read was parked, was interrupted while parked, or was answered. */
+void be_member_waits(struct host *host, struct be_member *m);
+void be_member_interrupted(struct host *host, struct be_member *m);
+void be_member_answered(struct host *host, struct be_member *m);
+/* For `join`: appends the current generation's assignment line and marks it as delivered. Returns
+ * -ENOMSG if there is no new line. */
+int be_member_line(struct host *host, struct be_member *m, struct buf *out);
+bool be_member_has_line(struct be_member *m);
+/* For a stream: stores up to max assigned partitions in ret, and returns the total number. */
+unsigned be_member_shares(struct be_member *m, struct be_share *ret, unsigned max);
+/* Whether the member has every partition that the current assignment gives it. */
+bool be_member_is_settled(struct be_member *m);
+/* Call when the member has nothing to read. Returns -ENOMSG if the read should wait, or -EACCES
+ * with why if the member may not read its topic. */
+int be_member_idle(struct host *host, struct be_member *m, struct be_why *why);
+/*
+ * Finds the starting offset of a newly assigned partition: the committed offset, or the one
+ * that auto.offset.reset selects. Returns -ESTALE with why, once, if retention has deleted
+ * the offset, the offset is past the end, or the reset policy is none. *ret_offset is then
+ * the offset to resume at. Returns -EINPROGRESS while a commit for the partition is
+ * pending, and fs_on_member() follows. Also fails with -EACCES, -EIO or -EAGAIN (not in the
+ * page cache).
+ */
+int be_member_position(struct host *host, struct be_member *m, struct be_partition *p,
+		       int64_t *ret_offset, struct be_why *why);
+/* Call when reporting to the consumer that it skips unread records of p. The group gets this error
+ * only once. If other partitions are affected too, why is extended to say so. */
+void be_member_resumes(struct host *host, struct be_member *m, struct be_partition *p,
+		       struct be_why *why);
+/* If counts_deliveries is set: whether the failed record at off is still in its retry backoff.
+ * fs_on_member() signals when to ask again. */
+bool be_member_rests(struct host *host, struct be_member *m, struct be_partition *p, int64_t off);
+/*
+ * If counts_deliveries is set, call this before delivering the record at off.
+ *
+ *   0             the delivery is counted; deliver the record
+ *   -ENOMSG       the record has become a dead-letter record; skip it
+ *   -EINPROGRESS  the count is being recorded; retry after fs_on_member()
+ *   -EBUSY        the record is being dead-lettered; retry after fs_on_member()
+ *   other errors  do not deliver the record
+ */
+int be_member_deliver(struct host *host, struct be_member *m, struct be_partition *p, int64_t off,
+		      struct be_why *why);
+/* Call before the reply that delivers the records before off. In `on-read` mode this commits them,
+ * and they must not be delivered if it fails. */
+int be_member_given(struct host *host, struct be_member *m, struct be_partition *p, int64_t off,
+		    struct be_why *why);
+/* The records before off are processed. Commits them in `next-read` mode, and completes a
+ * revocation that waits for them. A failed commit is retried with the next one. */
+void be_member_dealt(struct host *host, struct be_member *m, struct be_partition *p, int64_t off);
+/* The member has processed all of p, and compaction removed the records just before off, the log
+ * end. Commits off unless the group commits manually. */
+void be_member_drained(struct host *host, struct be_member *m, struct be_partition *p, int64_t off);
 
 #endif

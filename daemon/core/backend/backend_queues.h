@@ -38,59 +38,51 @@ enum be_wait {
 	BE_WAIT_SETTLED, /* a non-blocking read waits until the records are loaded */
 };
 
-/* Every call takes group_backend.ctx. */
-struct queue_backend {
-	/* Creates the worker of a stream. It borrows the member until close(). `owner` is passed to
-	 * fs_on_member() and fs_on_coordinator_lost(). */
-	int (*open)(void *ctx, struct be_member *m, const struct be_caller *c, void *owner,
-		    struct be_worker **ret, struct be_why *why);
-	/* Handles a write to `receive`, and creates *w if it is NULL. Can return -EAGAIN. */
-	int (*request)(void *ctx, struct be_group *g, const char *text, size_t len,
-		       const struct be_caller *c, void *owner, struct be_worker **w,
-		       struct be_receive *ret, struct be_why *why);
-	void (*close)(void *ctx, struct be_worker *w, enum be_close how);
+/* Creates the worker of a stream. It borrows the member until be_queue_close(). `owner` is passed
+ * to fs_on_member() and fs_on_coordinator_lost(). */
+int be_queue_open(struct be_member *m, const struct be_caller *c, void *owner,
+		  struct be_worker **ret, struct be_why *why);
+/* Handles a write to `receive`, and creates *w if it is NULL. Can return -EAGAIN. */
+int be_queue_request(struct host *host, struct be_group *g, const char *text, size_t len,
+		     const struct be_caller *c, void *owner, struct be_worker **w,
+		     struct be_receive *ret, struct be_why *why);
+void be_queue_close(struct be_worker *w, enum be_close how);
 
-	/* Process `tgid` starts to read a stream at this position. */
-	void (*on_read)(void *ctx, struct be_worker *w, int32_t tgid, uint64_t pos);
-	/* Returns the stream's records that end after this position to the queue. */
-	void (*rewind)(void *ctx, struct be_worker *w, uint64_t pos);
-	/* Leases at least one record. Returns -ENOMSG if none is available, -EINPROGRESS if that is
-	 * not known yet, the error of render(), or an errno with why. */
-	int (*take)(void *ctx, struct be_worker *w, struct be_take *t, struct be_why *why);
-	/* Call after take() until it returns 0, and then deliver the records. fs_on_member()
-	 * follows -EINPROGRESS. */
-	int (*confirm)(void *ctx, struct be_worker *w, struct be_why *why);
-	/* fs_on_member() follows when take() is worth repeating. */
-	void (*wait)(void *ctx, struct be_worker *w, enum be_wait how);
-	/* Whether take() has a record or an error. fs_on_member() follows after a change. */
-	bool (*poll)(void *ctx, struct be_worker *w);
-	/* Whether take() returns -ENOMSG for now, even if the queue has records. */
-	bool (*is_restoring)(void *ctx, const struct be_worker *w);
-	const char *(*topic)(void *ctx, const struct be_worker *w);
+/* Process `tgid` starts to read a stream at this position. */
+void be_queue_on_read(struct host *host, struct be_worker *w, int32_t tgid, uint64_t pos);
+/* Returns the stream's records that end after this position to the queue. */
+void be_queue_rewind(struct be_worker *w, uint64_t pos);
+/* Leases at least one record. Returns -ENOMSG if none is available, -EINPROGRESS if that is not
+ * known yet, the error of render(), or an errno with why. */
+int be_queue_take(struct be_worker *w, struct be_take *t, struct be_why *why);
+/* Call after be_queue_take() until it returns 0, and then deliver the records. fs_on_member()
+ * follows -EINPROGRESS. */
+int be_queue_confirm(struct be_worker *w, struct be_why *why);
+/* fs_on_member() follows when be_queue_take() is worth repeating. */
+void be_queue_wait(struct be_worker *w, enum be_wait how);
+/* Whether be_queue_take() has a record or an error. fs_on_member() follows after a change. */
+bool be_queue_poll(struct be_worker *w);
+/* Whether be_queue_take() returns -ENOMSG for now, even if the queue has records. */
+bool be_queue_is_restoring(const struct be_worker *w);
+const char *be_queue_topic(const struct be_worker *w);
 
-	/* Appends a stream's claims, with which reclaim() restores its leases in another worker. */
-	void (*save)(void *ctx, const struct be_worker *w, struct buf *out);
-	int (*reclaim)(void *ctx, struct be_worker *w, const void *data, size_t len);
-	/* This process has resumed the files of the previous one. */
-	void (*on_resumed)(void *ctx);
-	/* That mount has reopened all its streams of the shard. */
-	void (*on_reclaimed)(void *ctx, uint32_t node, uint32_t shard);
+/* Appends a stream's claims, with which be_queue_reclaim() restores its leases in another worker.
+ */
+void be_queue_save(const struct be_worker *w, struct buf *out);
+int be_queue_reclaim(struct be_worker *w, const void *data, size_t len);
+/* This process has resumed the files of the previous one. */
+void be_queue_on_resumed(struct host *host);
+/* That mount has reopened all its streams of the shard. */
+void be_queue_on_reclaimed(struct host *host, uint32_t node, uint32_t shard);
 
-	/* The next two serve the option `peek`, also for a group that is not a queue. Call the
-	 * first before each read. It fails with -EACCES, or with -EHOSTUNREACH if the coordinator
-	 * has moved. */
-	int (*check_peek)(void *ctx, struct be_group *g, const struct identity *who,
-			  const struct be_topic *t, struct be_why *why);
-	/* Opens the log, and raises *from to the next unfinished offset. The offsets up to *ret_to
-	 * are unfinished too, and there are none at the end of the log. Returns 0, -EAGAIN, -EBUSY
-	 * while the replica catches up, or an errno with why. */
-	int (*find_backlog)(void *ctx, struct be_group *g, struct be_partition *p, int64_t *from,
-			    int64_t *ret_to, struct be_why *why);
-
-	/* Whether this write to `config` needs the coordinator's consent, which check_mode() gives
-	 * or refuses with -EBUSY. */
-	bool (*changes_mode)(void *ctx, struct be_group *g, const char *text, size_t len);
-	int (*check_mode)(void *ctx, struct be_group *g, struct be_why *why);
-};
+/* The next two serve the option `peek`, also for a group that is not a queue. Call the first before
+ * each read. It fails with -EACCES, or with -EHOSTUNREACH if the coordinator has moved. */
+int be_queue_check_peek(struct host *host, struct be_group *g, const struct identity *who,
+			const struct be_topic *t, struct be_why *why);
+/* Opens the log, and raises *from to the next unfinished offset. The offsets up to *ret_to are
+ * unfinished too, and there are none at the end of the log. Returns 0, -EAGAIN, -EBUSY while the
+ * replica catches up, or an errno with why. */
+int be_queue_find_backlog(struct host *host, struct be_group *g, struct be_partition *p,
+			  int64_t *from, int64_t *ret_to, struct be_why *why);
 
 #endif

@@ -45,64 +45,59 @@ struct be_schema_text {
 	struct metadata *rehearsal; /* if set, this metadata_copy() is read and changed instead */
 };
 
-struct schema_backend {
-	void *ctx;
-
-	/* Find a subject by name, serial or index in name order. Return false if there is none. */
-	bool (*subject_find)(void *ctx, const char *name, struct be_subject *ret);
-	bool (*subject_by_serial)(void *ctx, uint64_t serial, struct be_subject *ret);
-	bool (*subject_at)(void *ctx, uint32_t idx, struct be_subject *ret);
-	/* The text of the subject's config. Here and in subject_config(), "" means the global one.
-	 */
-	int (*subject_text)(void *ctx, const char *subject, struct buf *out);
-	/* Changes, as in topic_backend. permission.c has already checked the caller. */
-	int (*subject_create)(void *ctx, const char *name, const struct be_caller *c, uint32_t mode,
-			      struct completion *token, struct be_why *why);
-	int (*subject_delete)(void *ctx, uint32_t uid, const char *name, struct completion *token,
-			      struct be_why *why);
-	int (*subject_perm)(void *ctx, uint32_t uid, const char *name, const struct be_perm *perm,
-			    struct completion *token, struct be_why *why);
-	/* A NULL text removes the config. */
-	int (*subject_config)(void *ctx, uint32_t uid, const char *name, const char *text,
-			      size_t len, struct completion *token, struct be_why *why);
-	/* Finds the first version with this number or a higher one. */
-	bool (*schema_from)(void *ctx, const char *subject, uint32_t version,
+/* Find a subject by name, serial or index in name order. Return false if there is none. */
+bool be_subject_find(struct host *host, const char *name, struct be_subject *ret);
+bool be_subject_by_serial(struct host *host, uint64_t serial, struct be_subject *ret);
+bool be_subject_at(struct host *host, uint32_t idx, struct be_subject *ret);
+/* The text of the subject's config. Here and in be_subject_config(), "" means the global one. */
+int be_subject_text(struct host *host, const char *subject, struct buf *out);
+/* Changes, as for topics. permission.c has already checked the caller. */
+int be_subject_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,
+		      struct completion *token, struct be_why *why);
+int be_subject_delete(struct host *host, uint32_t uid, const char *name, struct completion *token,
+		      struct be_why *why);
+int be_subject_perm(struct host *host, uint32_t uid, const char *name, const struct be_perm *perm,
+		    struct completion *token, struct be_why *why);
+/* A NULL text removes the config. */
+int be_subject_config(struct host *host, uint32_t uid, const char *name, const char *text,
+		      size_t len, struct completion *token, struct be_why *why);
+/* Finds the first version with this number or a higher one. */
+bool be_schema_from(struct host *host, const char *subject, uint32_t version,
+		    struct be_schema *ret);
+int be_schema_print(struct host *host, const struct be_schema *schema, enum be_schema_view view,
+		    struct buf *out);
+/* Registers a version. Without an id, the broker assigns one. Returns -ENODATA for incomplete text,
+ * -EBADMSG for an invalid schema, -EPERM if it is incompatible with earlier versions or the mode
+ * forbids it, or another errno with why. */
+int be_schema_put(struct host *host, const struct be_schema_text *sent, struct completion *token,
+		  struct be_why *why);
+/* Checks the text against its version under the subject's compatibility setting or, without a
+ * version, as be_schema_put() would. Requires write permission. Fails like be_schema_put(). */
+int be_schema_check(struct host *host, const struct be_schema_text *sent, struct be_why *why);
+/* Appends the line of the subject's version that equals the text, if there is one. Requires read
+ * permission. With a version, only that one is compared, and not its contract. After -EAGAIN,
+ * another call continues the search. */
+int be_schema_look_up(struct host *host, const struct be_schema_text *sent, bool with_deleted,
+		      struct buf *out, struct be_why *why);
+/* Compares another registry's schema with a stored version of sent->subject that has its id, and
+ * gives the id the contract if it has none. Fails with -EEXIST if they differ, with -EAGAIN like
+ * be_schema_look_up(), or like be_schema_put(). */
+int be_schema_reconcile(struct host *host, const struct be_schema_text *sent, const void *stored,
+			struct completion *token, struct be_why *why);
+/* Applies a command to a metadata_copy(), and fails as its proposal would. */
+int be_schema_rehearse(struct host *host, struct metadata *copy, struct metadata_cmd *cmd,
+		       struct be_why *why);
+/* Unless is_permanent, the version is soft-deleted: its id stays valid. */
+int be_schema_delete(struct host *host, uint32_t uid, const char *subject, uint32_t version,
+		     bool is_permanent, struct completion *token, struct be_why *why);
+/* The first soft-deleted version from this serial on. *ret_subject has that version's serial, and
+ * the name and permissions that its subject had. */
+bool be_schema_deleted_from(struct host *host, uint64_t serial, struct be_subject *ret_subject,
 			    struct be_schema *ret);
-	int (*schema_print)(void *ctx, const struct be_schema *schema, enum be_schema_view view,
-			    struct buf *out);
-	/* Registers a version. Without an id, the broker assigns one. Returns -ENODATA for
-	 * incomplete text, -EBADMSG for an invalid schema, -EPERM if it is incompatible with
-	 * earlier versions or the mode forbids it, or another errno with why. */
-	int (*schema_put)(void *ctx, const struct be_schema_text *sent, struct completion *token,
-			  struct be_why *why);
-	/* Checks the text against its version under the subject's compatibility setting or, without
-	 * a version, as schema_put() would. Requires write permission. Fails like schema_put(). */
-	int (*schema_check)(void *ctx, const struct be_schema_text *sent, struct be_why *why);
-	/* Appends the line of the subject's version that equals the text, if there is one. Requires
-	 * read permission. With a version, only that one is compared, and not its contract. After
-	 * -EAGAIN, another call continues the search. */
-	int (*schema_look_up)(void *ctx, const struct be_schema_text *sent, bool with_deleted,
-			      struct buf *out, struct be_why *why);
-	/* Compares another registry's schema with a stored version of sent->subject that has its
-	 * id, and gives the id the contract if it has none. Fails with -EEXIST if they differ, with
-	 * -EAGAIN like schema_look_up(), or like schema_put(). */
-	int (*schema_reconcile)(void *ctx, const struct be_schema_text *sent, const void *stored,
-				struct completion *token, struct be_why *why);
-	/* Applies a command to a metadata_copy(), and fails as its proposal would. */
-	int (*rehearse)(void *ctx, struct metadata *copy, struct metadata_cmd *cmd,
-			struct be_why *why);
-	/* Unless is_permanent, the version is soft-deleted: its id stays valid. */
-	int (*schema_delete)(void *ctx, uint32_t uid, const char *subject, uint32_t version,
-			     bool is_permanent, struct completion *token, struct be_why *why);
-	/* The first soft-deleted version from this serial on. *ret_subject has that version's
-	 * serial, and the name and permissions that its subject had. */
-	bool (*schema_deleted_from)(void *ctx, uint64_t serial, struct be_subject *ret_subject,
-				    struct be_schema *ret);
-	/* One line for each soft-deleted version. */
-	int (*deleted_text)(void *ctx, struct buf *out);
-	/* Permanently deletes a soft-deleted version. */
-	int (*schema_purge)(void *ctx, uint32_t uid, const char *subject, uint64_t serial,
-			    struct completion *token, struct be_why *why);
-};
+/* One line for each soft-deleted version. */
+int be_schema_deleted_text(struct host *host, struct buf *out);
+/* Permanently deletes a soft-deleted version. */
+int be_schema_purge(struct host *host, uint32_t uid, const char *subject, uint64_t serial,
+		    struct completion *token, struct be_why *why);
 
 #endif

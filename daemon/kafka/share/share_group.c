@@ -81,7 +81,6 @@ static int conclude(struct share_call *call, int result)
 int share_write(struct group_job *j, enum be_group_file file, struct word lines, struct be_why *why)
 {
 	const char *name = file == BE_GROUP_SEEK ? "seek" : "ack";
-	struct group_backend groups;
 	struct share_call *call;
 	int r;
 
@@ -91,11 +90,11 @@ int share_write(struct group_job *j, enum be_group_file file, struct word lines,
 	call = share_call_get(j, name, lines);
 	if (!call || !share_caller(j))
 		return -ENOMEM;
-	coordinator_backend(&groups);
 	r = call->err != -EAGAIN
 		    ? call->err
-		    : conclude(call, groups.write(j->r->host, j->group, file, &j->caller, NULL, 0,
-						  lines.text, lines.len, &call->done, &call->why));
+		    : conclude(call,
+			       be_group_write(j->r->host, j->group, file, &j->caller, NULL, 0,
+					      lines.text, lines.len, &call->done, &call->why));
 	*why = call->why;
 	return r;
 }
@@ -104,16 +103,14 @@ int share_write(struct group_job *j, enum be_group_file file, struct word lines,
 int share_configure(struct group_job *j, struct word lines, struct be_why *why)
 {
 	struct share_call *call = share_call_get(j, "config", lines);
-	struct group_backend groups;
 	int r;
 
 	if (!call || !share_caller(j))
 		return -ENOMEM;
-	coordinator_backend(&groups);
 	r = call->err != -EAGAIN
 		    ? call->err
-		    : conclude(call, groups.config(j->r->host, j->group, &j->caller, lines.text,
-						   lines.len, &call->done, &call->why));
+		    : conclude(call, be_group_config(j->r->host, j->group, &j->caller, lines.text,
+						     lines.len, &call->done, &call->why));
 	*why = call->why;
 	return r;
 }

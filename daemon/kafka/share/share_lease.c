@@ -43,7 +43,6 @@ struct share_lessee {
 	struct group_job *job; /* NULL while it lingers */
 	int64_t start_ms;      /* of that job's item */
 	struct timer linger;
-	struct queue_backend queues;
 	uint32_t cnt;
 	struct source v[];
 };
@@ -62,7 +61,7 @@ struct leasing {
 static void close_source(struct share_lessee *l, struct source *s)
 {
 	if (s->worker)
-		l->queues.close(l->front->host, s->worker, BE_CLOSE_FINAL);
+		be_queue_close(s->worker, BE_CLOSE_FINAL);
 	buf_fini(&s->frames);
 	*s = (struct source){ 0 };
 }
@@ -74,7 +73,7 @@ static void detach(struct share_lessee *l)
 		if (s->is_unconfirmed)
 			close_source(l, s);
 		else if (s->worker)
-			l->queues.wait(l->front->host, s->worker, BE_WAIT_NONE);
+			be_queue_wait(s->worker, BE_WAIT_NONE);
 		buf_fini(&s->frames);
 		*s = (struct source){ .worker = s->worker };
 	}
@@ -135,7 +134,6 @@ static struct share_lessee *lessee_new(const struct group_job *j, uint64_t holde
 				    .uid = j->r->who.uid,
 				    .linger.fire = on_lingered,
 				    .cnt = cnt };
-	queues_backend(&l->queues);
 	l->front->lessee_worker_cnt += cnt;
 	hash_table_add(&l->front->lessees, &l->link, (uint32_t)holder);
 	list_put(&l->front->lessee_list, &l->of_front);
@@ -244,7 +242,7 @@ static int render(struct be_take *t, const struct be_delivery *d, uint64_t *ret_
 
 /* ---- Leasing ---- */
 
-/* Returns the result of queue_backend.take(), or the error of the request. */
+/* Returns the result of be_queue_take(), or the error of the request. */
 static int take_from_queue(struct leasing *x, struct source *s, struct word request)
 {
 	struct group_job *j = x->job;
@@ -264,7 +262,7 @@ static int take_from_queue(struct leasing *x, struct source *s, struct word requ
 	caller.node = (uint32_t)x->node;
 	err = queues_request(j->r->host, j->group, request, &caller, on_wake, j->lessee, &s->worker,
 			     &why)
-		      ?: j->lessee->queues.take(j->r->host, s->worker, &r.take, &why);
+		      ?: be_queue_take(s->worker, &r.take, &why);
 	end_frame(&r);
 	buf_fini(&r.batch);
 	s->is_unconfirmed = !err;
@@ -359,8 +357,7 @@ static int64_t confirm_all(const struct leasing *x, struct share_lessee *l)
 	struct be_why why;
 
 	for (struct source *s = l->v; s < l->v + l->cnt; s++) {
-		int err =
-			s->is_unconfirmed ? l->queues.confirm(l->front->host, s->worker, &why) : 0;
+		int err = s->is_unconfirmed ? be_queue_confirm(s->worker, &why) : 0;
 
 		s->is_unconfirmed = err == -EINPROGRESS;
 		if (err && !s->is_unconfirmed) {
@@ -390,10 +387,9 @@ static bool lease(struct leasing *x, struct share_lessee *l)
 		return false;
 	for (const struct source *s = l->v; s < l->v + l->cnt; s++)
 		if (s->worker)
-			l->queues.wait(j->r->host, s->worker,
-				       x->has_records  ? BE_WAIT_NONE
-				       : x->is_settled ? BE_WAIT_RECORD
-						       : BE_WAIT_SETTLED);
+			be_queue_wait(s->worker, x->has_records	 ? BE_WAIT_NONE
+						 : x->is_settled ? BE_WAIT_RECORD
+								 : BE_WAIT_SETTLED);
 	if (j->is_away)
 		share_calls_free(j);
 	group_job_sleep(j, j->is_away ? MIN(due_ms, mono_ms + POLL_MS) : due_ms);

@@ -377,8 +377,7 @@ static const struct coord_group *loaded_group(void)
 {
 	for (unsigned i = 0; i < r.p->c->cnt; i++) {
 		struct fleet_broker *b = &r.p->c->fleet.v[i];
-		struct coordinator *c =
-			simcluster_metadata_of(b) ? coordinator_of(b->m.fs->be.ctx) : NULL;
+		struct coordinator *c = simcluster_metadata_of(b) ? b->m.fs->host->groups : NULL;
 		const struct coord_group *g = c ? coord_find(c, r.group) : NULL;
 
 		if (g && !coord_is_away(c, g) && list_is_empty(&g->pending))

@@ -66,7 +66,7 @@ static void on_change(struct socket_stream *stream)
 
 static void serve(struct simsocket *s)
 {
-	struct broker *broker = s->broker->m.fs->be.ctx;
+	struct broker *broker = broker_of(s->broker->m.fs->host);
 	struct buf bytes = s->to_broker;
 
 	if (!s->program) {

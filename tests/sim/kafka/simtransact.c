@@ -357,7 +357,7 @@ static bool is_data_trimmed(struct simcluster *c)
 
 		if (leader == c->cnt)
 			return false;
-		p = host_topic_find(c->fleet.v[leader].m.fs->be.ctx, t->name)->parts[i];
+		p = host_topic_find(c->fleet.v[leader].m.fs->host, t->name)->parts[i];
 		if (!p->log || p->log->start_offset != p->log->next_offset)
 			return false;
 	}

@@ -22,7 +22,7 @@ void transact_disconnect(struct transact_client *k)
 
 bool transact_enable_v2(struct program *p, struct fleet_broker *b)
 {
-	const struct host *host = b && b->m.fs ? b->m.fs->be.ctx : NULL;
+	const struct host *host = b && b->m.fs ? b->m.fs->host : NULL;
 
 	if (host && metadata_has_new_gateways(metalog_state(host->meta)))
 		return true;

@@ -25,7 +25,7 @@ const char *simcluster_topic(unsigned topic)
 
 static struct host *host_of(const struct fleet_broker *b)
 {
-	return b->is_up && b->is_mounted && b->m.fs ? b->m.fs->be.ctx : NULL;
+	return b->is_up && b->is_mounted && b->m.fs ? b->m.fs->host : NULL;
 }
 
 const struct metadata *simcluster_metadata_of(struct fleet_broker *b)
@@ -204,8 +204,7 @@ bool simcluster_is_settled(struct simcluster *c)
 
 		for (unsigned i = 0; i < c->cnt; i++) {
 			const struct host *b = host_of(&c->fleet.v[i]);
-			struct be_topic *topic =
-				b->fs->topics->find(b->fs->topics->ctx, simcluster_topic(t));
+			struct be_topic *topic = host_topic_find(b->fs->host, simcluster_topic(t));
 			const struct part_replica *pr = topic->parts[0]->replica;
 
 			if (!topic->parts[0]->log || member_of(&c->known.parts[t], i + 1) < 0)
@@ -249,8 +248,7 @@ void simcluster_describe(struct simcluster *c)
 			       (unsigned long long)metadata_applied_index(metalog_state(b->meta)));
 		printf("\n");
 		for (unsigned t = 0; raft && b->fs && t < CLUSTER_ALL; t++) {
-			struct be_topic *topic =
-				b->fs->topics->find(b->fs->topics->ctx, simcluster_topic(t));
+			struct be_topic *topic = host_topic_find(b->fs->host, simcluster_topic(t));
 			const struct part_replica *pr = topic ? topic->parts[0]->replica : NULL;
 			const struct metadata_partition *p =
 				find_partition(metalog_state(b->meta), t);
@@ -295,8 +293,7 @@ static void check_broker(struct simcluster *c, struct fleet_broker *b)
 		claim(c, c->controllers, raft_term(raft), b->idx + 1, "controller of term");
 	/* A broker that is shutting down has no file system during its last syncs. */
 	for (unsigned t = 0; own && own->fs && t < CLUSTER_TOPICS; t++) {
-		struct be_topic *topic =
-			own->fs->topics->find(own->fs->topics->ctx, simcluster_topic(t));
+		struct be_topic *topic = host_topic_find(own->fs->host, simcluster_topic(t));
 		const struct part_replica *pr = topic ? topic->parts[0]->replica : NULL;
 
 		if (pr && replica_leads(&pr->r))

@@ -27,7 +27,7 @@ static bool is_unaware(const struct program *p, unsigned topic)
 	const struct metadata *md = simcluster_metadata_of(p->b);
 	const struct metadata_topic *t =
 		md ? metadata_find_topic(md, simcluster_topic(topic)) : NULL;
-	const struct host *host = t ? p->b->m.fs->be.ctx : NULL;
+	const struct host *host = t ? p->b->m.fs->host : NULL;
 
 	return host && t->partitions &&
 	       t->partitions[0].version != p->c->known.parts[topic].version &&

@@ -96,7 +96,7 @@ void script_set(struct program *p, const char *name, int64_t value)
 	ASSERT(idx >= 0);
 	cmd.override_mask = cmd.overrides.set = 1ULL << idx;
 	cmd.overrides.values[idx] = value;
-	MUST(p, host_propose(b->m.fs->be.ctx, &cmd, NULL, NULL) == -EINPROGRESS);
+	MUST(p, host_propose(b->m.fs->host, &cmd, NULL, NULL) == -EINPROGRESS);
 	fleet_wake(b);
 	for (unsigned i = 0; i < p->c->cnt; i++)
 		UNTIL(p,

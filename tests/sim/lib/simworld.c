@@ -53,7 +53,7 @@ static size_t put_text(char *buf, const struct planned *p, bool json)
 
 static struct be_topic *find(struct world *w, const struct world_topic *t)
 {
-	struct be_topic *bt = w->m.fs->topics->find(w->m.fs->topics->ctx, t->name);
+	struct be_topic *bt = host_topic_find(w->m.fs->host, t->name);
 
 	return bt && !memcmp(bt->id, t->id, 16) ? bt : NULL;
 }
@@ -116,7 +116,7 @@ void world_grow(struct world *w, unsigned k, unsigned part, int64_t by)
 
 static void observe(struct world *w)
 {
-	struct host *b = w->m.fs->be.ctx;
+	struct host *b = w->m.fs->host;
 
 	w->grown = 0;
 	for (unsigned k = 0; k < WORLD_TOPICS; k++) {
@@ -381,7 +381,7 @@ static void done_change(struct world *w, struct world_client *c, int err)
 	switch (c->at->kind) {
 	case CALL_MKDIR:
 		if (!err) {
-			bt = w->m.fs->topics->find(w->m.fs->topics->ctx, t->name);
+			bt = host_topic_find(w->m.fs->host, t->name);
 			assert_non_null(bt);
 			memcpy(t->id, bt->id, 16);
 			t->now = (struct world_state){ bt->part_cnt, bt->max_message_bytes,

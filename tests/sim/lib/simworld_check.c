@@ -19,8 +19,7 @@ static bool is_claimed(const struct world *w, const struct be_topic *bt)
 static struct be_topic *check_state(struct world *w, unsigned k)
 {
 	struct world_topic *t = &w->topics[k];
-	struct be_topic *bt =
-		*t->name ? w->m.fs->topics->find(w->m.fs->topics->ctx, t->name) : NULL;
+	struct be_topic *bt = *t->name ? host_topic_find(w->m.fs->host, t->name) : NULL;
 	bool known = t->state >= TOPIC_THERE;
 
 	if (bt && (known ? memcmp(bt->id, t->id, 16) != 0 : is_claimed(w, bt)))
@@ -88,7 +87,7 @@ static void check_record(struct world *w, unsigned k, unsigned i, struct plog *l
 
 static bool store_is_damaged(struct world *w)
 {
-	struct host *b = w->m.fs->be.ctx;
+	struct host *b = w->m.fs->host;
 
 	store_stats(b->store, &w->stats);
 	/* What the device did not give once is told as damage, too. */
@@ -146,7 +145,7 @@ void world_check(struct world *w)
 	/* A topic in the trash keeps its records. */
 	for (unsigned k = 0; k < WORLD_TOPICS; k++)
 		if (w->topics[k].state == TOPIC_GONE)
-			bts[k] = host_stored_topic(w->m.fs->be.ctx, w->topics[k].id);
+			bts[k] = host_stored_topic(w->m.fs->host, w->topics[k].id);
 	for (unsigned k = 0; k < WORLD_TOPICS; k++)
 		for (uint32_t i = 0; bts[k] && i < bts[k]->part_cnt && i < WORLD_PARTS; i++)
 			check_part(w, k, i, bts[k]->parts[i]);

@@ -18,7 +18,7 @@
 
 static struct host *host_of(struct world *w)
 {
-	return w->m.fs->be.ctx;
+	return w->m.fs->host;
 }
 
 bool world_find_record(const struct world *w, uint32_t id, unsigned *ret_topic, unsigned *ret_part,

@@ -52,7 +52,7 @@ static void check_fence(struct fleet_broker *b, enum part part, struct be_partit
 static void observe_broker(struct fleet_broker *b, const struct metadata *md, enum part part)
 {
 	const struct metadata_topic *mt = metadata_find_topic(md, topic_of(part));
-	struct be_topic *t = host_topic_find(b->m.fs->be.ctx, topic_of(part));
+	struct be_topic *t = host_topic_find(b->m.fs->host, topic_of(part));
 	int64_t *reached = &mirror_region()->reached[part];
 	const struct mirror_partition *mp;
 	struct be_partition *p;
@@ -207,7 +207,7 @@ bool ledger_read(struct program *p, enum part part, int64_t from, struct log_cop
 	if (!b || r->is_dark || r->is_demoting)
 		return false;
 	/* A broker that restarts without a quorum may still show the deleted topic. */
-	if (part == BRIEF && applied_index(b->m.fs->be.ctx) < r->deleted_index)
+	if (part == BRIEF && applied_index(b->m.fs->host) < r->deleted_index)
 		return false;
 	if (from > (part == BRIEF ? regions->start : 0))
 		snprintf(start, sizeof(start), "%lld", (long long)from);

@@ -23,7 +23,7 @@ static const struct be_partition *find_partition(unsigned i, const char *topic, 
 {
 	struct fleet_broker *b = &simcluster_now()->fleet.v[i];
 	const struct be_topic *t =
-		simcluster_metadata_of(b) ? host_topic_find(b->m.fs->be.ctx, topic) : NULL;
+		simcluster_metadata_of(b) ? host_topic_find(b->m.fs->host, topic) : NULL;
 
 	return t && partition < t->part_cnt ? t->parts[partition] : NULL;
 }
@@ -152,7 +152,7 @@ void mix_damager(struct program *p)
 static struct store *store_of(struct fleet_broker *b)
 {
 	ASSERT(simcluster_metadata_of(b));
-	return ((struct host *)b->m.fs->be.ctx)->store;
+	return b->m.fs->host->store;
 }
 
 /* The scrub reads only ten segments per second, so this skips its pauses. */

@@ -514,7 +514,7 @@ void mix_empty_trash(struct program *p)
 	MUST(p, !program_administer(p, "control", "purge all\n"));
 	MUST(p, !metadata_trash_cnt(newest(p)));
 	for (unsigned i = 0; i < p->c->cnt; i++) {
-		struct host *host = p->c->fleet.v[i].m.fs->be.ctx;
+		struct host *host = p->c->fleet.v[i].m.fs->host;
 
 		MIX_AWAIT(p, !disk_list(host->disk, ".", is_left_over, host));
 	}

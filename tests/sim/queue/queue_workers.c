@@ -262,7 +262,7 @@ static void deleted_records_are_not_a_lost_tail(struct program *p)
 	MUST(p, len > 0);
 	fleet_slow_disk(b, 20);
 	simcluster_program(c, delete_records, 0);
-	UNTIL(p, part_view(host_topic_find(b->m.fs->be.ctx, "in")->parts[0])->start);
+	UNTIL(p, part_view(host_topic_find(b->m.fs->host, "in")->parts[0])->start);
 	MUST(p, program_read(p, (unsigned)len) == -ESTALE);
 	MUST(p, program_read(p, (unsigned)len) == 2 && *p->data == '3');
 	MUST(p, !script_saw(c, "has lost its records"));

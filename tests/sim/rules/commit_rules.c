@@ -17,7 +17,7 @@ static bool retries;
 
 static struct be_partition *part_of(const char *topic)
 {
-	return host_topic_find(mount->m.fs->be.ctx, topic)->parts[0];
+	return host_topic_find(mount->m.fs->host, topic)->parts[0];
 }
 
 static int64_t end_of(const char *topic)
@@ -28,7 +28,7 @@ static int64_t end_of(const char *topic)
 /* Whether the commit is in this state, and past its first slice. */
 static bool is_in(enum commit_state state)
 {
-	const struct transactions *all = transactions_for(coordinator->m.fs->be.ctx, "x");
+	const struct transactions *all = transactions_for(coordinator->m.fs->host, "x");
 	const struct txn_stage *st = LIST_ENTRY(all->stages.commits.next, struct txn_stage, link);
 
 	return !list_is_empty(&all->stages.commits) && st->commit.state == state &&
@@ -154,7 +154,7 @@ static void a_small_commit_follows_it(struct program *p)
 /* Stops the slices for a while, as an earlier large commit would. */
 static void pause_slices(void)
 {
-	struct transactions *all = transactions_for(coordinator->m.fs->be.ctx, "x");
+	struct transactions *all = transactions_for(coordinator->m.fs->host, "x");
 
 	all->slice_ms += 4 * SETTLE_US / 1000;
 }
@@ -349,7 +349,7 @@ static void a_crash_after_the_decision_completes_it(struct program *p)
 
 static struct host *coordinator_host(void)
 {
-	return coordinator->m.fs->be.ctx;
+	return coordinator->m.fs->host;
 }
 
 static const struct record one = { .key_len = RECORD_NULL,

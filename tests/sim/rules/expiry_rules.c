@@ -23,7 +23,7 @@ struct search {
 static int search_entry(void *ctx, const char *name)
 {
 	struct search s = *(struct search *)ctx;
-	const struct host *host = s.b->m.fs->be.ctx;
+	const struct host *host = s.b->m.fs->host;
 	const uint8_t *bytes;
 	char path[300];
 	size_t len;
@@ -42,7 +42,7 @@ static bool is_stored(struct simcluster *c, const char *name, const char *text)
 {
 	for (unsigned i = 0; i < c->cnt; i++) {
 		struct search s = { &c->fleet.v[i], "", text };
-		const struct host *host = s.b->m.fs->be.ctx;
+		const struct host *host = s.b->m.fs->host;
 
 		if (name ? search_entry(&s, name) : disk_list(host->disk, ".", search_entry, &s))
 			return true;

@@ -22,7 +22,7 @@ static struct fleet_broker *other(struct program *p)
 
 static struct be_partition *partition(struct program *p, unsigned i)
 {
-	return host_topic_find(p->c->fleet.v[i].m.fs->be.ctx, TOPIC)->parts[0];
+	return host_topic_find(p->c->fleet.v[i].m.fs->host, TOPIC)->parts[0];
 }
 
 static int64_t shown_end(struct program *p)

@@ -144,7 +144,7 @@ static void lose_records(struct program *p)
 
 static struct be_partition *partition_on(struct program *p, unsigned i)
 {
-	return host_topic_find(p->c->fleet.v[i].m.fs->be.ctx, "t")->parts[0];
+	return host_topic_find(p->c->fleet.v[i].m.fs->host, "t")->parts[0];
 }
 
 /* The old leader reads from the new one while its own truncation waits for the disk. */
@@ -233,7 +233,7 @@ static int find_anna(void *ctx, const struct batch_head *head, const struct reco
 
 static bool has_anna(struct program *p, unsigned i)
 {
-	struct plog *log = host_topic_find(p->c->fleet.v[i].m.fs->be.ctx, "t")->parts[0]->log;
+	struct plog *log = host_topic_find(p->c->fleet.v[i].m.fs->host, "t")->parts[0]->log;
 	bool nowait = log->disk->nowait;
 	int64_t next;
 	int r;
@@ -576,7 +576,7 @@ static void tombstones_wait_for_a_running_follower(struct program *p)
 	char line[64];
 
 	compact_soon(p);
-	host = c->fleet.v[0].m.fs->be.ctx;
+	host = c->fleet.v[0].m.fs->host;
 	controller = host->ops->controller(host) - 1;
 	leader = (controller + 1) % 3;
 	follower = (controller + 2) % 3;
@@ -658,7 +658,7 @@ static void uploaded_segments_leave_before_writes_fail(struct program *p)
 /* Both saves would use the same temporary file, and could leave a mixture of their contents. */
 static void the_watermarks_have_one_writer(struct program *p)
 {
-	const struct host *host = p->c->fleet.v[0].m.fs->be.ctx;
+	const struct host *host = p->c->fleet.v[0].m.fs->host;
 	struct parts *parts = host->parts;
 	struct disk *d = simdisk_disk(p->c->fleet.v[0].sim);
 

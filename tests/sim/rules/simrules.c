@@ -15,7 +15,7 @@ static const struct script *current;
 
 const struct plog *rules_log(const struct program *p, const char *topic, unsigned i)
 {
-	return host_topic_find(p->c->fleet.v[i].m.fs->be.ctx, topic)->parts[0]->log;
+	return host_topic_find(p->c->fleet.v[i].m.fs->host, topic)->parts[0]->log;
 }
 
 void rules_restart(struct program *p, unsigned i, bool loses_power)

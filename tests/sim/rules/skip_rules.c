@@ -32,7 +32,7 @@ static struct source {
 
 static struct be_partition *part_at(struct program *p, unsigned i)
 {
-	return host_topic_find(p->c->fleet.v[i].m.fs->be.ctx, "t")->parts[0];
+	return host_topic_find(p->c->fleet.v[i].m.fs->host, "t")->parts[0];
 }
 
 static unsigned leader(struct program *p)

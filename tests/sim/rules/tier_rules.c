@@ -379,7 +379,7 @@ static void a_lagging_follower_does_not_call_the_backup_complete(struct program 
 {
 	struct simcluster *c = p->c;
 	unsigned leader = script_leader(c, "t", 0), follower = script_another(c, leader, leader);
-	struct tiering *tiering = ((struct host *)c->fleet.v[follower].m.fs->be.ctx)->tiering;
+	struct tiering *tiering = c->fleet.v[follower].m.fs->host->tiering;
 
 	MUST(p, !program_config(p, p->b, "t", "remote.upload.interval.ms=3600000\n"));
 	MUST(p, !program_config(p, p->b, "t", "local.retention.ms=-2\n"));

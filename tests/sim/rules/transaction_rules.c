@@ -282,7 +282,7 @@ static void each_coordinator_leads_its_data_log(struct program *p)
 
 static struct transactions *coordinator(void)
 {
-	return transactions_for(client.broker->m.fs->be.ctx, client.id);
+	return transactions_for(client.broker->m.fs->host, client.id);
 }
 
 /* Moves the partition's leader away from the coordinator, and returns it. */
@@ -537,7 +537,7 @@ static void a_deposed_coordinator_confirms_no_abort(struct program *p)
 	MUST(p, !program_open_at(p, client.broker, NODE_TRANSACTIONS, "x/control", O_WRONLY));
 	MUST(p, !program_write(p, "abort", 5));
 	client.broker->options.config.request_timeout_ms = 2000;
-	((struct host *)client.broker->m.fs->be.ctx)->parts->timeout_ms = 2000;
+	client.broker->m.fs->host->parts->timeout_ms = 2000;
 	script_isolate(p->c, client.broker->idx, true);
 	MUST(p, program_write(p, "abort", 5) == -EHOSTUNREACH);
 	script_isolate(p->c, client.broker->idx, false);

@@ -93,7 +93,7 @@ static void a_dead_follower_is_not_awaited(struct program *p)
 
 static int64_t shown_start(struct program *p, unsigned i)
 {
-	return part_view(host_topic_find(p->c->fleet.v[i].m.fs->be.ctx, TOPIC)->parts[0])->start;
+	return part_view(host_topic_find(p->c->fleet.v[i].m.fs->host, TOPIC)->parts[0])->start;
 }
 
 /* The ISR cannot shrink, so the absent replica is elected cleanly. */
@@ -107,9 +107,11 @@ static void a_replica_that_was_down_leads(struct program *p)
 	simcluster_kill(p->c, old, false);
 	rules_restart(p, script_another(p->c, old, absent), true);
 	script_start(p, absent);
-	UNTIL(p, p->c->fleet.v[absent].is_mounted && rules_log(p, TOPIC, absent) &&
-			 part_leader(host_topic_find(p->c->fleet.v[absent].m.fs->be.ctx, TOPIC)
-					     ->parts[0]) == absent + 1);
+	UNTIL(p,
+	      p->c->fleet.v[absent].is_mounted && rules_log(p, TOPIC, absent) &&
+		      part_leader(
+			      host_topic_find(p->c->fleet.v[absent].m.fs->host, TOPIC)->parts[0]) ==
+			      absent + 1);
 	MUST(p, shown_start(p, absent) == 2);
 	UNTIL(p, start_on(p, absent) == 2);
 }

@@ -112,7 +112,7 @@ static void delete_record(struct program *p)
 static void deleted_records_do_not_return(struct program *p)
 {
 	struct fleet_broker *b = &p->c->fleet.v[4];
-	struct be_partition *part = host_topic_find(b->m.fs->be.ctx, "in")->parts[0];
+	struct be_partition *part = host_topic_find(b->m.fs->host, "in")->parts[0];
 	const struct program *deleter;
 
 	lead(p, 0);
