@@ -63,8 +63,7 @@ struct file_ops {
 
 	/* ---- Requests ---- */
 	/* Default for both: EBADF. */
-	void (*read)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		     unsigned flags);
+	void (*read)(struct file_read *rd);
 	void (*write)(struct fs *fs, struct fs_req *req, struct handle *h,
 		      const struct file_write *wr);
 	/* Default: success, because a change is durable when its write returns. */
@@ -78,18 +77,15 @@ struct file_ops {
 	void (*lseek)(struct fs *fs, struct fs_req *req, struct handle *h);
 
 	/* ---- Reads that can wait. consume_read() calls the first three in this order ---- */
-	/* Returns true if it has forwarded the read. p is NULL for a new request. */
-	bool (*forward_read)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			     uint64_t off, unsigned flags, struct parked *p);
+	/* Returns true if it has forwarded the read. */
+	bool (*forward_read)(struct file_read *rd);
 	/* Opens the logs before the first read after restore(). Returns 0, -EAGAIN or an errno. */
 	int (*reopen)(struct handle *h, struct be_why *why);
 	/* One attempt, which replies or parks. Required if the kind uses consume_read(). */
-	void (*try_read)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			 uint64_t off, unsigned flags, struct parked *p);
+	void (*try_read)(struct file_read *rd);
 	/* Both are required if the kind calls range_open() (read/range.h). The first replaces
 	 * try_read() while the handle has a range. release() must call range_close(). */
-	void (*try_read_range)(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			       uint64_t off, unsigned flags, struct parked *p);
+	void (*try_read_range)(struct file_read *rd);
 	const struct range_reader *range;
 	/* handle.poll_wait was woken, and is no longer on its list. */
 	void (*woken)(struct fs *fs, struct handle *h);

@@ -209,6 +209,11 @@ void unpark(struct fs *fs, struct parked *p)
 	list_put(&fs->free_parked, &p->link);
 }
 
+static void retry_read(struct parked *p)
+{
+	consume_read(&(struct file_read){ p->fs, p->req, p->h, p->size, p->off, p->flags, p });
+}
+
 /* Everything on the list is taken off first: who has to wait again joins the new one. */
 void fs_wake_list(struct fs *fs, struct list *waiting)
 {
@@ -237,7 +242,7 @@ void fs_wake_list(struct fs *fs, struct list *waiting)
 			struct parked *p = CONTAINER_OF(w, struct parked, wait);
 
 			ASSERT(p->magic == PARKED_MAGIC && p->kind == PARK_DATA);
-			consume_read(fs, p->req, p->h, p->size, p->off, p->flags, p);
+			retry_read(p);
 		}
 	}
 	parts_begin(fs->parts, since);
@@ -461,7 +466,7 @@ void fs_on_done(struct fs *fs, struct completion *token, int err, const struct b
 		p->kind = PARK_DATA;
 		p->tries++;
 		since = parts_begin(fs->parts, p->since);
-		consume_read(fs, p->req, p->h, p->size, p->off, p->flags, p);
+		retry_read(p);
 		parts_begin(fs->parts, since);
 		break;
 	case PARK_REDO:

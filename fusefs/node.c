@@ -9,6 +9,7 @@
 #include "fusefs/watch/watch.h"
 #include "fusefs/write/conditional.h"
 
+#include "lib/base/array.h"
 #include "lib/base/hash.h"
 
 #include <errno.h>
@@ -20,6 +21,38 @@
 /* Two serials in one node id. */
 #define PAIR_BITS 28
 #define PAIR_MASK ((1ULL << PAIR_BITS) - 1)
+
+const struct fixed_node fixed_nodes[] = {
+	{ NODE_ROOT, NODE_README, "README", false },
+	{ NODE_ROOT, NODE_TOPICS, "topics", true },
+	{ NODE_ROOT, NODE_GROUPS, "groups", true },
+	{ NODE_ROOT, NODE_SCHEMAS, "schemas", true },
+	{ NODE_ROOT, NODE_TRANSACTIONS, "transactions", true },
+	{ NODE_ROOT, NODE_LINKS, "links", true },
+	{ NODE_ROOT, NODE_CLUSTER, "cluster", true },
+	{ NODE_ROOT, NODE_TRASH, "trash", true },
+	{ NODE_TRASH, NODE_TRASH_TOPICS, "trash/topics", true },
+	{ NODE_TRASH, NODE_TRASH_GROUPS, "trash/groups", true },
+	{ NODE_ROOT, NODE_METRICS, "metrics", false },
+	{ NODE_ROOT, NODE_ERRORS, "errors", false },
+	{ NODE_ROOT, NODE_HEALTH, "health", false },
+	{ NODE_CLUSTER, NODE_BROKERS, "cluster/brokers", false },
+	{ NODE_CLUSTER, NODE_CONTROLLER, "cluster/controller", false },
+	{ NODE_CLUSTER, NODE_PARTITIONS, "cluster/partitions", false },
+	{ NODE_CLUSTER, NODE_SCHEMA_LIST, "cluster/schemas", false },
+	{ NODE_CLUSTER, NODE_CONTROL, "cluster/control", false },
+	{ NODE_CLUSTER, NODE_SOCKET, "cluster/socket", false },
+	{ NODE_CLUSTER, NODE_OVERRIDES, "cluster/overrides", false },
+	{ NODE_CLUSTER, NODE_PLAN, "cluster/plan", false },
+	{ NODE_CLUSTER, NODE_USERS, "cluster/users", false },
+	{ NODE_CLUSTER, NODE_ACLS, "cluster/acls", false },
+	{ NODE_CLUSTER, NODE_QUOTAS, "cluster/quotas", false },
+	{ NODE_CLUSTER, NODE_USAGE, "cluster/usage", false },
+	{ NODE_CLUSTER, NODE_VERIFIERS, "cluster/verifiers", false },
+	{ NODE_CLUSTER, NODE_STATS, "cluster/stats", false },
+	{ NODE_CLUSTER, NODE_SETTINGS, "cluster/settings", false },
+	{ 0 },
+};
 
 static struct node *slot(struct fs *fs, uint32_t idx)
 {
@@ -123,17 +156,10 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 
 static int grow(struct fs *fs)
 {
-	struct node **chunks, *chunk;
+	struct node *chunk;
 
-	if (fs->node_cnt / CHUNK == fs->node_cap) {
-		uint32_t cap = fs->node_cap ? fs->node_cap * 2 : 16;
-
-		chunks = realloc(fs->node_chunks, cap * sizeof(struct node *));
-		if (!chunks)
-			return -ENOMEM;
-		fs->node_chunks = chunks;
-		fs->node_cap = cap;
-	}
+	if (ARRAY_RESERVE(fs->node_chunks, fs->node_cnt / CHUNK, fs->node_cap, 16))
+		return -ENOMEM;
 	chunk = calloc(CHUNK, sizeof(*chunk));
 	if (!chunk)
 		return -ENOMEM;
@@ -202,6 +228,27 @@ static void release(struct fs *fs, struct node *n)
 	fs->node_free = n->idx + 1;
 }
 
+/* Fills a free slot with an idle node that has one lookup. Takes `name`. */
+static void occupy(struct fs *fs, struct node *n, uint32_t gen, const struct where *what,
+		   char *name)
+{
+	*n = (struct node){ .idx = n->idx,
+			    .gen = gen & 0x7fffffffU,
+			    .lookups = 1,
+			    .life = life_of(what->topic, what->group),
+			    .kind = what->kind,
+			    .topic = what->topic,
+			    .group = what->group,
+			    .key = what->key,
+			    .transaction = what->transaction,
+			    .name = name };
+	topic_ref(n->topic);
+	group_ref(n->group);
+	key_dir_ref(&fs->keys, n->key);
+	transaction_ref(n->transaction);
+	put_idle(fs, n);
+}
+
 int node_new(struct fs *fs, const struct where *what, const struct view *view, const char *name,
 	     uint64_t *ret_nodeid)
 {
@@ -227,16 +274,7 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 		return -ENOMEM;
 	n = slot(fs, fs->node_free - 1);
 	fs->node_free = n->next_free;
-	*n = (struct node){ .idx = n->idx,
-			    .gen = ++fs->node_gen & 0x7fffffffU,
-			    .lookups = 1,
-			    .life = life_of(what->topic, what->group),
-			    .kind = what->kind,
-			    .topic = what->topic,
-			    .group = what->group,
-			    .key = what->key,
-			    .transaction = what->transaction,
-			    .name = copy };
+	occupy(fs, n, ++fs->node_gen, what, copy);
 	if (view)
 		n->view = *view;
 	if (has_age) {
@@ -245,11 +283,6 @@ int node_new(struct fs *fs, const struct where *what, const struct view *view, c
 		position_fix(&n->view.from, now_ms);
 		position_fix(&n->view.to, now_ms);
 	}
-	topic_ref(n->topic);
-	group_ref(n->group);
-	key_dir_ref(&fs->keys, n->key);
-	transaction_ref(n->transaction);
-	put_idle(fs, n);
 	if (fs->relay)
 		fs->relay->m->node_gen = fs->node_gen;
 	*ret_nodeid = node_id(n);
@@ -264,6 +297,7 @@ int node_restore(struct fs *fs, uint64_t nodeid, const struct where *what, const
 {
 	uint32_t idx = (uint32_t)nodeid;
 	struct node *n;
+	char *copy;
 	int r = 0;
 
 	PRE(nodeid & NODE_TABLE_BIT);
@@ -274,26 +308,11 @@ int node_restore(struct fs *fs, uint64_t nodeid, const struct where *what, const
 	n = slot(fs, idx);
 	if (n->kind != NODE_NONE)
 		return -EEXIST;
-	*n = (struct node){ .idx = idx,
-			    .gen = (uint32_t)(nodeid >> 32 & 0x7fffffffU),
-			    .lookups = 1,
-			    .life = life_of(what->topic, what->group),
-			    .kind = what->kind,
-			    .topic = what->topic,
-			    .group = what->group,
-			    .key = what->key,
-			    .transaction = what->transaction,
-			    .view = *view,
-			    .name = strdup(name) };
-	if (!n->name) {
-		n->kind = NODE_NONE;
+	copy = strdup(name);
+	if (!copy)
 		return -ENOMEM;
-	}
-	topic_ref(n->topic);
-	group_ref(n->group);
-	key_dir_ref(&fs->keys, n->key);
-	transaction_ref(n->transaction);
-	put_idle(fs, n);
+	occupy(fs, n, (uint32_t)(nodeid >> 32), what, copy);
+	n->view = *view;
 	return 0;
 }
 
@@ -361,69 +380,13 @@ void node_fini(struct fs *fs)
 
 static const char *fixed_path(enum node_kind kind)
 {
-	switch (kind) {
-	case NODE_TOPICS:
-		return "topics";
-	case NODE_CLUSTER:
-		return "cluster";
-	case NODE_README:
-		return "README";
-	case NODE_METRICS:
-		return "metrics";
-	case NODE_STATS:
-		return "cluster/stats";
-	case NODE_HEALTH:
-		return "health";
-	case NODE_ERRORS:
-		return "errors";
-	case NODE_BROKERS:
-		return "cluster/brokers";
-	case NODE_CONTROLLER:
-		return "cluster/controller";
-	case NODE_PARTITIONS:
-		return "cluster/partitions";
-	case NODE_CONTROL:
-		return "cluster/control";
-	case NODE_GROUPS:
-		return "groups";
-	case NODE_TRANSACTIONS:
-		return "transactions";
-	case NODE_LINKS:
-		return "links";
-	case NODE_TRASH:
-		return "trash";
-	case NODE_TRASH_TOPICS:
-		return "trash/topics";
-	case NODE_TRASH_GROUPS:
-		return "trash/groups";
-	case NODE_SCHEMAS:
-	case NODE_SUBJECT:
-	case NODE_SCHEMA:
-	case NODE_SUBJECT_CONFIG:
-		return "schemas";
-	case NODE_SETTINGS:
-		return "cluster/settings";
-	case NODE_OVERRIDES:
-		return "cluster/overrides";
-	case NODE_PLAN:
-		return "cluster/plan";
-	case NODE_USERS:
-		return "cluster/users";
-	case NODE_ACLS:
-		return "cluster/acls";
-	case NODE_QUOTAS:
-		return "cluster/quotas";
-	case NODE_VERIFIERS:
-		return "cluster/verifiers";
-	case NODE_USAGE:
-		return "cluster/usage";
-	case NODE_SOCKET:
-		return "cluster/socket";
-	case NODE_SCHEMA_LIST:
-		return "cluster/schemas";
-	default:
-		return "";
+	if (kind == NODE_SUBJECT || kind == NODE_SCHEMA || kind == NODE_SUBJECT_CONFIG)
+		kind = NODE_SCHEMAS;
+	for (const struct fixed_node *f = fixed_nodes; f->path; f++) {
+		if (f->kind == kind)
+			return f->path;
 	}
+	return "";
 }
 
 /* The same of a topic's. */

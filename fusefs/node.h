@@ -181,6 +181,21 @@ struct where {
 	struct node *node;		    /* NULL for directories and fixed files */
 };
 
+/* A file or directory that every mount has. */
+struct fixed_node {
+	enum node_kind parent, kind;
+	const char *path;
+	bool is_dir;
+};
+
+/* In the order of the listings. The last entry has no path. */
+extern const struct fixed_node fixed_nodes[];
+
+static inline const char *fixed_node_name(const struct fixed_node *f)
+{
+	return f->parent == NODE_ROOT ? f->path : strchr(f->path, '/') + 1;
+}
+
 /* Nodes of names that nobody has open. The kernel forgets them when it is short of memory, which
  * may be never; a node that has been looked up as long ago as this is forgotten here: the kernel
  * looks up a name before each use, and does so again at ESTALE. */

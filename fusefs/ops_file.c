@@ -286,7 +286,7 @@ void op_read(struct fs_req *req, struct handle *h)
 			req, -EPERM, h,
 			"a file that is open for appending cannot be mapped: open it read-only");
 	else if (h->can_read && h->ops->read)
-		h->ops->read(fs, req, h, size, off, flags);
+		h->ops->read(&(struct file_read){ fs, req, h, size, off, flags, NULL });
 	else
 		fs_reply_err(req, -EBADF);
 	file_memory_update(fs, req->in.fh);

@@ -32,41 +32,6 @@
 
 #define REMOVER_MS 60000
 
-static const struct {
-	enum node_kind parent, kind;
-	const char *name;
-	bool is_dir;
-} fixed[] = {
-	{ NODE_ROOT, NODE_README, "README", false },
-	{ NODE_ROOT, NODE_TOPICS, "topics", true },
-	{ NODE_ROOT, NODE_GROUPS, "groups", true },
-	{ NODE_ROOT, NODE_SCHEMAS, "schemas", true },
-	{ NODE_ROOT, NODE_TRANSACTIONS, "transactions", true },
-	{ NODE_ROOT, NODE_LINKS, "links", true },
-	{ NODE_ROOT, NODE_CLUSTER, "cluster", true },
-	{ NODE_ROOT, NODE_TRASH, "trash", true },
-	{ NODE_TRASH, NODE_TRASH_TOPICS, "topics", true },
-	{ NODE_TRASH, NODE_TRASH_GROUPS, "groups", true },
-	{ NODE_ROOT, NODE_METRICS, "metrics", false },
-	{ NODE_ROOT, NODE_ERRORS, "errors", false },
-	{ NODE_ROOT, NODE_HEALTH, "health", false },
-	{ NODE_CLUSTER, NODE_BROKERS, "brokers", false },
-	{ NODE_CLUSTER, NODE_CONTROLLER, "controller", false },
-	{ NODE_CLUSTER, NODE_PARTITIONS, "partitions", false },
-	{ NODE_CLUSTER, NODE_SCHEMA_LIST, "schemas", false },
-	{ NODE_CLUSTER, NODE_CONTROL, "control", false },
-	{ NODE_CLUSTER, NODE_SOCKET, "socket", false },
-	{ NODE_CLUSTER, NODE_OVERRIDES, "overrides", false },
-	{ NODE_CLUSTER, NODE_PLAN, "plan", false },
-	{ NODE_CLUSTER, NODE_USERS, "users", false },
-	{ NODE_CLUSTER, NODE_ACLS, "acls", false },
-	{ NODE_CLUSTER, NODE_QUOTAS, "quotas", false },
-	{ NODE_CLUSTER, NODE_USAGE, "usage", false },
-	{ NODE_CLUSTER, NODE_VERIFIERS, "verifiers", false },
-	{ NODE_CLUSTER, NODE_STATS, "stats", false },
-	{ NODE_CLUSTER, NODE_SETTINGS, "settings", false },
-};
-
 /* A size that is not known must not be taken for another one. */
 static bool wait_for_producer(struct fs_req *req, const struct where *w)
 {
@@ -137,9 +102,9 @@ static int look_up(struct fs *fs, struct fs_req *req, const struct where *dir, c
 
 	if (strlen(name) > NODE_NAME_MAX)
 		return -ENAMETOOLONG;
-	for (unsigned i = 0; i < ARRAY_CNT(fixed); i++) {
-		if (fixed[i].parent == dir->kind && !strcmp(fixed[i].name, name)) {
-			*ret_id = fixed[i].kind;
+	for (const struct fixed_node *f = fixed_nodes; f->path; f++) {
+		if (f->parent == dir->kind && !strcmp(fixed_node_name(f), name)) {
+			*ret_id = f->kind;
 			return 0;
 		}
 	}
@@ -694,9 +659,9 @@ void ops_list_dir(struct fs_req *req, struct listing *l, const struct where *w)
 
 	ops_list_name(req, l, ".", node_ino(w), true);
 	ops_list_name(req, l, "..", NODE_ROOT, true);
-	for (unsigned i = 0; i < ARRAY_CNT(fixed); i++) {
-		if (fixed[i].parent == w->kind)
-			ops_list_name(req, l, fixed[i].name, fixed[i].kind, fixed[i].is_dir);
+	for (const struct fixed_node *f = fixed_nodes; f->path; f++) {
+		if (f->parent == w->kind)
+			ops_list_name(req, l, fixed_node_name(f), f->kind, f->is_dir);
 	}
 	if (w->kind == NODE_TOPIC)
 		list_topic(req, l, w->topic);

@@ -70,6 +70,18 @@ struct parked {
 		*group; /* it waits until that one is deleted; not to be looked into */
 };
 
+/* One attempt of a read. Its operations may change the size and the flags, with which a read that
+ * is then parked continues. */
+struct file_read {
+	struct fs *fs;
+	struct fs_req *req;
+	struct handle *h;
+	size_t size;
+	uint64_t off;
+	unsigned flags;
+	struct parked *p; /* NULL unless the request has waited before */
+};
+
 /* Parks a request; NULL where there are too many (answered with ENOMEM already). */
 struct parked *park(struct fs *fs, struct fs_req *req, enum park_kind kind, struct handle *h);
 /* Takes it out of every list and frees it. Its request is left to the caller. Accepts NULL. */

@@ -75,18 +75,17 @@ static void tunnel_close(struct fs *fs, struct handle *h)
 }
 
 /* A read never waits, because a gateway polls. */
-static void tunnel_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			uint64_t off, unsigned flags)
+static void tunnel_read(struct file_read *rd)
 {
-	struct socket_stream *s = h->priv;
+	struct socket_stream *s = rd->h->priv;
 	struct word out = s ? stream_output(s) : (struct word){ 0 };
-	size_t len = MIN(size, out.len);
+	size_t len = MIN(rd->size, out.len);
 
 	if (s && !out.len) {
-		fs_reply_err(req, -EAGAIN);
+		fs_reply_err(rd->req, -EAGAIN);
 		return;
 	}
-	if (fs_reply_buf(req, out.text, len) || !s)
+	if (fs_reply_buf(rd->req, out.text, len) || !s)
 		return;
 	stream_sent(s, len);
 	if (stream_is_over(s))

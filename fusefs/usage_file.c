@@ -83,14 +83,13 @@ static void release_file(struct fs *fs, struct handle *h)
 	free(f);
 }
 
-static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		      uint64_t off, unsigned flags)
+static void read_file(struct file_read *rd)
 {
-	struct usage_file *f = h->priv;
-	size_t pos = f->is_connection ? 0 : (size_t)MIN(off, (uint64_t)f->text.len);
-	size_t len = MIN(f->text.len - pos, size);
+	struct usage_file *f = rd->h->priv;
+	size_t pos = f->is_connection ? 0 : (size_t)MIN(rd->off, (uint64_t)f->text.len);
+	size_t len = MIN(f->text.len - pos, rd->size);
 
-	fs_reply_buf(req, len ? f->text.data + pos : NULL, len);
+	fs_reply_buf(rd->req, len ? f->text.data + pos : NULL, len);
 	if (f->is_connection && len)
 		buf_consume(&f->text, len);
 }

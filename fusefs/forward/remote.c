@@ -505,7 +505,7 @@ static void write_config(struct fs *fs, const struct remote_req *a, struct fs_re
 
 	/* The request may be freed before the change is done. */
 	fs_req_on_interrupt(req, NULL, NULL);
-	group_write_config(fs, req, a->f->h, &wr);
+	group_write(fs, req, a->f->h, &wr);
 }
 
 static void succeed(struct remote *r, struct remote_req *a, struct fs_reply out)

@@ -44,11 +44,9 @@ bool remote_is_text(enum node_kind kind);
 bool remote_takes(struct fs *fs, struct fs_req *req, struct handle *h);
 /* These functions take ownership of the request. */
 void remote_open(struct fs *fs, struct fs_req *req, struct handle *h, int flags);
-void remote_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		 unsigned flags);
+void remote_read(struct file_read *rd);
 /* As file_ops.forward_read: forwards a new or parked read if remote_takes() says so. */
-bool remote_takes_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t off, unsigned flags, struct parked *p);
+bool remote_takes_read(struct file_read *rd);
 /* Whether a lookup must be forwarded, because only the coordinator knows whether the file exists or
  * how large it is. */
 bool remote_knows_name(struct fs *fs, struct fs_req *req, const struct where *dir,

@@ -444,26 +444,24 @@ static void remote_close(struct fs *fs, struct handle *h)
 	remote_file_free(f);
 }
 
-bool remote_takes_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t off, unsigned flags, struct parked *p)
+bool remote_takes_read(struct file_read *rd)
 {
-	if (!remote_takes(fs, req, h))
+	if (!remote_takes(rd->fs, rd->req, rd->h))
 		return false;
-	relay_hand_over(fs, p);
-	unpark(fs, p);
-	remote_read(fs, req, h, size, off, flags);
-	relay_take_back(fs);
+	relay_hand_over(rd->fs, rd->p);
+	unpark(rd->fs, rd->p);
+	remote_read(rd);
+	relay_take_back(rd->fs);
 	return true;
 }
 
 /* A producer's file always reads as empty, so the coordinator is not asked. */
-static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		      uint64_t off, unsigned flags)
+static void read_file(struct file_read *rd)
 {
-	if (h->kind == NODE_PRODUCER)
-		fs_reply_buf(req, NULL, 0);
+	if (rd->h->kind == NODE_PRODUCER)
+		fs_reply_buf(rd->req, NULL, 0);
 	else
-		remote_read(fs, req, h, size, off, flags);
+		remote_read(rd);
 }
 
 static void remote_hand_over(struct fs *fs, const struct handle *h, struct handover *state)

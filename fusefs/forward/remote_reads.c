@@ -57,25 +57,25 @@ static void ask(struct remote_file *f, struct fs_req *req, size_t size, uint64_t
 		a->is_bytewise = is_bytewise;
 }
 
-void remote_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		 unsigned flags)
+void remote_read(struct file_read *rd)
 {
-	struct remote_file *f = remote_file_of(fs, req, h, off);
+	struct handle *h = rd->h;
+	struct remote_file *f = remote_file_of(rd->fs, rd->req, h, rd->off);
 
-	if (f && size == 1 && reply_byte(fs, req, f, off))
+	if (f && rd->size == 1 && reply_byte(rd->fs, rd->req, f, rd->off))
 		return;
 	if (!f) {
-		fs_reply_err(req, -ENOMEM);
-	} else if (remote_is_cut(fs, f, off)) {
-		fs_refuse_handle(req, -ESTALE, h, "%s", remote_cut_text(h));
-	} else if (f->is_whole && off >= f->next) {
-		fs_reply_buf(req, NULL, 0);
-	} else if (off < f->base) {
+		fs_reply_err(rd->req, -ENOMEM);
+	} else if (remote_is_cut(rd->fs, f, rd->off)) {
+		fs_refuse_handle(rd->req, -ESTALE, h, "%s", remote_cut_text(h));
+	} else if (f->is_whole && rd->off >= f->next) {
+		fs_reply_buf(rd->req, NULL, 0);
+	} else if (rd->off < f->base) {
 		fs_refuse_handle(
-			req, -ESPIPE, h,
+			rd->req, -ESPIPE, h,
 			"the group coordinator changed, so earlier data cannot be read again");
 	} else {
-		ask(f, req, size, off, flags);
+		ask(f, rd->req, rd->size, rd->off, rd->flags);
 	}
 }
 

@@ -40,8 +40,7 @@ static inline bool group_refusal_is_inconclusive(int err)
 #define GROUP_REPEAT_TEXT                                                                          \
 	"the outcome is unknown: the coordinator changed or restarted, and refused the "           \
 	"repeated write, but the first attempt may have taken effect"
-/* Applies a write to `config`. If it changes the mode, the coordinator has consented. */
-void group_write_config(struct fs *fs, struct fs_req *req, struct handle *h,
-			const struct file_write *wr);
+/* Applies a write to a control file. If it changes the mode, the coordinator has consented. */
+void group_write(struct fs *fs, struct fs_req *req, struct handle *h, const struct file_write *wr);
 
 #endif

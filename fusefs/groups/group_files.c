@@ -100,8 +100,7 @@ static void save_seeks(struct fs *fs)
 	}
 }
 
-static void group_write(struct fs *fs, struct fs_req *req, struct handle *h,
-			const struct file_write *wr)
+void group_write(struct fs *fs, struct fs_req *req, struct handle *h, const struct file_write *wr)
 {
 	struct parked *p = park(fs, req, PARK_CHANGE, h);
 	struct completion *token;
@@ -136,12 +135,6 @@ static void group_write(struct fs *fs, struct fs_req *req, struct handle *h,
 	} else if (h->kind != NODE_GROUP_CONFIG) {
 		redo_keep(fs, p);
 	}
-}
-
-void group_write_config(struct fs *fs, struct fs_req *req, struct handle *h,
-			const struct file_write *wr)
-{
-	group_write(fs, req, h, wr);
 }
 
 /* Only the coordinator knows whether a group has members, so it checks a change of the mode. The

@@ -212,24 +212,24 @@ static void join_write(struct fs *fs, struct fs_req *req, struct handle *h,
 }
 
 /* Replies with the unread part of the line. */
-static void reply_line(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t unique)
+static void reply_line(struct file_read *rd, uint64_t unique)
 {
-	struct join *j = h->priv;
-	size_t len = MIN(size, j->line.len - j->given);
+	struct join *j = rd->h->priv;
+	size_t len = MIN(rd->size, j->line.len - j->given);
 	const char *line = (const char *)j->line.data + j->given;
 
+	unpark(rd->fs, rd->p);
 	j->unique = unique;
 	j->before = j->given;
 	j->given += len;
-	put_join(fs, h);
-	fs_reply_buf(req, line, len);
+	put_join(rd->fs, rd->h);
+	fs_reply_buf(rd->req, line, len);
 }
 
-static void join_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		      uint64_t off, unsigned flags, struct parked *p)
+static void join_read(struct file_read *rd)
 {
-	uint64_t unique = relay_unique(fs, p);
+	struct handle *h = rd->h;
+	uint64_t unique = relay_unique(rd->fs, rd->p);
 	struct be_why why = { 0 };
 	struct join *j = h->priv;
 	int r = 0;
@@ -238,36 +238,34 @@ static void join_read(struct fs *fs, struct fs_req *req, struct handle *h, size_
 	if (unique && unique == j->unique)
 		j->given = j->before;
 	if (j->given < j->line.len) {
-		unpark(fs, p);
-		reply_line(fs, req, h, size, unique);
+		reply_line(rd, unique);
 		return;
 	}
 	if (!h->member) {
-		consume_fail(fs, req, h, p, -EINVAL,
+		consume_fail(rd, -EINVAL,
 			     "not subscribed yet: first write topics=A,B or pattern=REGEX");
 		return;
 	}
 	buf_reset(&j->line);
 	j->given = 0;
-	r = h->has_lost_member
-		    ? -EHOSTUNREACH
-		    : be_member_begin(fs->host, h->member, handle_tgid(h, req->caller.pid), &why);
+	r = h->has_lost_member ? -EHOSTUNREACH
+			       : be_member_begin(rd->fs->host, h->member,
+						 handle_tgid(h, rd->req->caller.pid), &why);
 	if (!r)
-		r = be_member_line(fs->host, h->member, &j->line);
+		r = be_member_line(rd->fs->host, h->member, &j->line);
 	if (r == -ENOMSG) {
-		consume_wait(fs, req, h, size, 0, flags, p);
+		rd->off = 0;
+		consume_wait(rd);
 		return;
 	}
 	/* The member may have joined again. */
-	if (r == -ESTALE && fs->remote)
-		put_join(fs, h);
-	if (r) {
-		consume_fail(fs, req, h, p, r, *why.text ? why.text : "the read failed");
-	} else {
-		unpark(fs, p);
-		reply_line(fs, req, h, size, unique);
-	}
-	member_read_ends(fs, h);
+	if (r == -ESTALE && rd->fs->remote)
+		put_join(rd->fs, h);
+	if (r)
+		consume_fail(rd, r, *why.text ? why.text : "the read failed");
+	else
+		reply_line(rd, unique);
+	member_read_ends(rd->fs, h);
 }
 
 static bool join_ready(struct fs *fs, struct handle *h)
@@ -309,7 +307,7 @@ const struct file_ops join_file_ops = {
 	.drain = member_drain,
 	.write = join_write,
 	.is_readable = join_ready,
-	.read = consume_begin_read,
+	.read = consume_read,
 	.forward_read = remote_takes_read,
 	.interrupted = member_interrupted,
 	.try_read = join_read,

@@ -563,48 +563,49 @@ static void reply_end(struct take *t)
 	stream_rest(t->fs, t->h);
 }
 
-static void member_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			uint64_t off, unsigned flags, struct parked *p)
+static void member_read(struct file_read *rd)
 {
-	struct take t = { .fs = fs,
-			  .req = req,
+	struct handle *h = rd->h;
+	struct take t = { .fs = rd->fs,
+			  .req = rd->req,
 			  .h = h,
-			  .p = p,
-			  .size = MIN(size, (size_t)STREAM_ANSWER_MAX),
-			  .off = off };
+			  .p = rd->p,
+			  .size = MIN(rd->size, (size_t)STREAM_ANSWER_MAX),
+			  .off = rd->off };
 	char topic[NODE_NAME_MAX + 1];
 	int r;
 
-	stream_of(h)->gives_one = flags & READ_ONE_RECORD;
+	stream_of(h)->gives_one = rd->flags & READ_ONE_RECORD;
 	r = serve(&t);
 	h->is_resting = false;
 	if (r)
-		member_flush(fs);
-	flags = stream_read_flags(h, flags);
+		member_flush(rd->fs);
+	rd->flags = stream_read_flags(h, rd->flags);
 	if (r == -ENOMSG && stream_can_end(&h->options)) {
-		r = stream_member_ends(&t, flags);
-		if (!r && (p || !fs_awaits_topic(req, member_topic(h, topic))))
+		r = stream_member_ends(&t, rd->flags);
+		if (!r && (rd->p || !fs_awaits_topic(rd->req, member_topic(h, topic))))
 			reply_end(&t);
 		if (!r)
 			return;
 	}
 	if (r == -EAGAIN) {
-		consume_warm(fs, req, h, size, off, flags, p);
+		consume_warm(rd);
 		return;
 	}
 	if (r == -ENOMSG || r == -EINPROGRESS) {
-		if (p || !(flags & O_NONBLOCK) || !fs_awaits_topic(req, member_topic(h, topic)))
-			consume_wait(fs, req, h, size, off, flags, p);
+		if (rd->p || !(rd->flags & O_NONBLOCK) ||
+		    !fs_awaits_topic(rd->req, member_topic(h, topic)))
+			consume_wait(rd);
 		return;
 	}
 	/* It may have joined anew. */
 	if (r == -ESTALE)
-		member_put(fs, h);
+		member_put(rd->fs, h);
 	if (r)
-		consume_fail(fs, req, h, p, r, sentence(&t, r));
+		consume_fail(rd, r, sentence(&t, r));
 	else
-		span_cut(fs, h);
-	member_read_ends(fs, h);
+		span_cut(rd->fs, h);
+	member_read_ends(rd->fs, h);
 }
 
 /* Where something is to be told, a read does that. Who waits for a log is told when it is open. */

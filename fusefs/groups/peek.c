@@ -295,29 +295,26 @@ static int prepare_read(struct fs *fs, struct handle *h, uint64_t off, struct be
 	return k->is_loaded ? 0 : load_block(h, t, why);
 }
 
-static void peek_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		      uint64_t off, unsigned flags, struct parked *p)
+static void peek_read(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	const struct peek *k = h->priv;
 	struct be_why why = { 0 };
-	int r = prepare_read(fs, h, off, &why);
+	int r = prepare_read(rd->fs, h, rd->off, &why);
 
-	if (r == -EAGAIN) {
-		consume_warm(fs, req, h, size, off, flags, p);
-	} else if (r == -EINPROGRESS) {
-		consume_again(fs, req, h, size, off, flags, p);
-	} else if (r == -EBUSY) {
-		consume_park(fs, req, h, size, off, flags, p);
+	if (r == -EBUSY) {
+		consume_park(rd);
 	} else if (r) {
-		consume_fail(fs, req, h, p, r, *why.text ? why.text : log_errno_name(r));
+		consume_retry_or_fail(rd, r, *why.text ? why.text : log_errno_name(r));
 	} else {
-		size_t len = MIN(MIN(size, (size_t)STREAM_ANSWER_MAX), k->pos + k->len - off);
+		size_t len =
+			MIN(MIN(rd->size, (size_t)STREAM_ANSWER_MAX), k->pos + k->len - rd->off);
 
-		h->frontier = off + len;
-		relay_put_frontier(fs, h, h->frontier);
-		unpark(fs, p);
-		throttle_on_read(fs, req, h, len);
-		fs_reply_buf(req, len ? k->text.data + (off - k->pos) : NULL, len);
+		h->frontier = rd->off + len;
+		relay_put_frontier(rd->fs, h, h->frontier);
+		unpark(rd->fs, rd->p);
+		throttle_on_read(rd->fs, rd->req, h, len);
+		fs_reply_buf(rd->req, len ? k->text.data + (rd->off - k->pos) : NULL, len);
 	}
 }
 
@@ -371,7 +368,7 @@ const struct file_ops peek_file_ops = {
 	.release = peek_close,
 	.bytes = peek_bytes,
 	.write = peek_write,
-	.read = consume_begin_read,
+	.read = consume_read,
 	.forward_read = remote_takes_read,
 	.try_read = peek_read,
 	.save = save,

@@ -2,17 +2,17 @@
 
 #include "fusefs/read/waiting.h"
 
-void stream_begin_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t off, unsigned flags)
+void stream_begin_read(struct file_read *rd)
 {
-	if (size > 1 && !(flags & READ_ONE_RECORD) && stream_commit(h) == BE_COMMIT_SHELL)
+	if (rd->size > 1 && !(rd->flags & READ_ONE_RECORD) &&
+	    stream_commit(rd->h) == BE_COMMIT_SHELL)
 		fs_refuse_handle(
-			req, -EPERM, h,
+			rd->req, -EPERM, rd->h,
 			"only a shell's `read` commits by default, because other programs "
 			"read ahead: use TOPIC@peek to look at the backlog, `topicfs work` "
 			"to run a command for each record, or TOPIC@commit=next-read (also a group "
 			"setting) if the program processes all records before it "
 			"reads again, as `topicfs work` and thin mounts of 0.4.0 do");
 	else
-		consume_read(fs, req, h, size, off, flags, NULL);
+		consume_read(rd);
 }

@@ -26,7 +26,6 @@ static inline bool stream_is_bytewise(const struct handle *h)
 }
 
 /* As file_ops.read, for the files of members and workers. */
-void stream_begin_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t off, unsigned flags);
+void stream_begin_read(struct file_read *rd);
 
 #endif

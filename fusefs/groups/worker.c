@@ -375,61 +375,58 @@ static int check_end(struct fs *fs, struct handle *h, uint64_t pos, unsigned fla
 	return stream_worker_ends(fs, h, be_queue_is_restoring(f->worker), flags, why);
 }
 
-static void reply_end(struct fs *fs, struct fs_req *req, struct handle *h, uint64_t pos,
-		      struct parked *p)
+static void reply_end(struct file_read *rd, uint64_t pos)
 {
+	struct handle *h = rd->h;
 	struct worker_file *f = h->priv;
 	char topic[NODE_NAME_MAX + 1];
 
 	/* First wait for records that were just acknowledged to their writer. */
-	if (!p && !f->is_taken && fs_awaits_topic(req, member_topic(h, topic)))
+	if (!rd->p && !f->is_taken && fs_awaits_topic(rd->req, member_topic(h, topic)))
 		return;
 	f->is_taken |= h->options.take && !pos;
-	unpark(fs, p);
-	fs_reply_buf(req, NULL, 0);
+	consume_reply_end(rd);
 }
 
 /* err is -ENOMSG, -EINPROGRESS or -EBUSY. */
-static void wait_read(struct take *t, unsigned flags, int err)
+static void wait_read(struct file_read *rd, int err)
 {
-	struct worker_file *f = t->h->priv;
-	struct fs *fs = t->fs;
-	bool blocks = !(flags & O_NONBLOCK);
-	bool may_end = err == -EINPROGRESS && (flags & READ_HAS_WAITED || t->h->options.until_end);
+	struct worker_file *f = rd->h->priv;
+	bool blocks = !(rd->flags & O_NONBLOCK);
+	bool may_end =
+		err == -EINPROGRESS && (rd->flags & READ_HAS_WAITED || rd->h->options.until_end);
 	enum be_wait how = blocks && !may_end ? BE_WAIT_RECORD : BE_WAIT_SETTLED;
 
 	be_queue_wait(f->worker, err == -EBUSY ? BE_WAIT_NONE : how);
 	/* Even a non-blocking read waits for the disk and for replication. */
-	if (t->p || blocks || err == -EBUSY || !fs_awaits_topic(t->req, be_queue_topic(f->worker)))
-		(err == -ENOMSG ? consume_wait : consume_park)(fs, t->req, t->h, t->size, t->off,
-							       flags, t->p);
+	if (rd->p || blocks || err == -EBUSY ||
+	    !fs_awaits_topic(rd->req, be_queue_topic(f->worker)))
+		(err == -ENOMSG ? consume_wait : consume_park)(rd);
 }
 
-static void worker_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			uint64_t off, unsigned flags, struct parked *p)
+static void worker_read(struct file_read *rd)
 {
-	struct take t = { .fs = fs, .req = req, .h = h, .p = p, .size = size, .off = off };
-	uint64_t pos = is_receive(h) ? h->frontier : off;
-	size_t len = MIN(size, (size_t)STREAM_ANSWER_MAX);
+	struct handle *h = rd->h;
+	struct be_why why = { 0 };
+	uint64_t pos = is_receive(h) ? h->frontier : rd->off;
+	size_t len = MIN(rd->size, (size_t)STREAM_ANSWER_MAX);
 	/* The first record is leased whatever its size. */
-	size_t lease_len = flags & READ_ONE_RECORD && h->view.format != VIEW_MSG ? 1 : len;
-	int r = begin_read(fs, req, h, pos, &t.why) ?: fill(fs, h, lease_len, pos, &t.why);
+	size_t lease_len = rd->flags & READ_ONE_RECORD && h->view.format != VIEW_MSG ? 1 : len;
+	int r = begin_read(rd->fs, rd->req, h, pos, &why) ?: fill(rd->fs, h, lease_len, pos, &why);
 
-	flags = stream_read_flags(h, flags);
+	rd->flags = stream_read_flags(h, rd->flags);
 	if (r == -ENOMSG && stream_can_end(&h->options)) {
-		r = check_end(fs, h, pos, flags, &t.why);
+		r = check_end(rd->fs, h, pos, rd->flags, &why);
 		if (!r)
-			reply_end(fs, req, h, pos, p);
+			reply_end(rd, pos);
 	} else if (!r) {
-		r = reply(fs, req, h, len, pos, p);
+		r = reply(rd->fs, rd->req, h, len, pos, rd->p);
 	}
 	if (r == -ENOMSG || r == -EINPROGRESS || r == -EBUSY)
-		wait_read(&t, flags, r);
-	else if (r == -EAGAIN)
-		consume_warm(fs, req, h, size, off, flags, p);
+		wait_read(rd, r);
 	else if (r)
-		consume_fail(fs, req, h, p, r, *t.why.text ? t.why.text : message_of(r));
-	stop_waiting(fs, h);
+		consume_retry_or_fail(rd, r, *why.text ? why.text : message_of(r));
+	stop_waiting(rd->fs, h);
 }
 
 static bool worker_is_readable(struct fs *fs, struct handle *h)

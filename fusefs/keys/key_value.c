@@ -53,15 +53,14 @@ static int value_open(struct fs *fs, struct handle *h, const struct where *w, st
 	return buf_err(text);
 }
 
-static void value_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t off, unsigned flags)
+static void value_read(struct file_read *rd)
 {
-	const struct buf *text = h->priv;
-	const size_t len = off < text->len ? MIN(text->len - (size_t)off, size) : 0;
+	const struct buf *text = rd->h->priv;
+	const size_t len = rd->off < text->len ? MIN(text->len - (size_t)rd->off, rd->size) : 0;
 
-	throttle_on_read(fs, req, h, len);
-	h->part->bytes_out += len;
-	fs_reply_buf(req, len ? text->data + off : NULL, len);
+	throttle_on_read(rd->fs, rd->req, rd->h, len);
+	rd->h->part->bytes_out += len;
+	fs_reply_buf(rd->req, len ? text->data + rd->off : NULL, len);
 }
 
 static void value_save(struct fs *fs, const struct handle *h)

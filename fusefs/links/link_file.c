@@ -71,14 +71,14 @@ static void on_content(struct completion *token, int err, const struct be_why *w
 		f->has_snapshot = true;
 		if (h->rdwr)
 			rdwr_rewind_text(h);
-		text_read(p->fs, p->req, h, p->size, p->off, 0);
+		text_read(&(struct file_read){ p->fs, p->req, h, p->size, p->off, 0, NULL });
 	}
 	unpark(p->fs, p);
 }
 
-static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		      uint64_t off, unsigned flags)
+static void read_file(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	const struct link_file *f = h->priv;
 	/* text_read() rejects a read that would continue the previous process's snapshot. */
 	bool is_lost = f->text.is_due && f->text.old_end && !h->can_write;
@@ -86,18 +86,18 @@ static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_
 	struct parked *p;
 	int r;
 
-	if (off && (f->has_snapshot || is_lost)) {
-		text_read(fs, req, h, size, off, flags);
+	if (rd->off && (f->has_snapshot || is_lost)) {
+		text_read(rd);
 		return;
 	}
-	p = park(fs, req, PARK_CHANGE, NULL);
+	p = park(rd->fs, rd->req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
 	p->done.done = on_content;
 	p->reply_fh = h->fh;
-	p->size = size;
-	p->off = off;
-	r = be_link_read(fs->host, link_serial(&h->view), file_of(h), &p->text, &p->done, &why);
+	p->size = rd->size;
+	p->off = rd->off;
+	r = be_link_read(rd->fs->host, link_serial(&h->view), file_of(h), &p->text, &p->done, &why);
 	if (r != -EINPROGRESS)
 		on_content(&p->done, r, &why);
 }

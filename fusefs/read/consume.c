@@ -396,31 +396,28 @@ static int add_held(struct handle *h, struct answer *a, uint64_t pos, size_t max
 	return -ENXIO;
 }
 
-static void finish(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p,
-		   struct answer *a, uint64_t plain_end, size_t size, uint64_t off, unsigned flags)
+static void finish(struct file_read *rd, struct answer *a, uint64_t plain_end)
 {
-	bool copy = answer_is_short(fs, a);
+	struct handle *h = rd->h;
+	bool copy = answer_is_short(rd->fs, a);
 	int r = 0;
 
-	if (!(p && p->tries >= DISK_MISSES_MAX) && !answer_is_warm(fs, a, h->part, plain_end))
+	if (!(rd->p && rd->p->tries >= DISK_MISSES_MAX) &&
+	    !answer_is_warm(rd->fs, a, h->part, plain_end))
 		r = -EAGAIN;
 	if (!r && copy)
-		r = answer_copy(fs, a);
-	if (r == -EAGAIN) {
-		consume_warm(fs, req, h, size, off, flags, p);
-		return;
-	}
+		r = answer_copy(rd->fs, a);
 	if (r) {
-		consume_fail(fs, req, h, p, r, fs_log_fault(h->part, r));
+		consume_retry_or_fail(rd, r, fs_log_fault(h->part, r));
 		return;
 	}
 	h->part->bytes_out += a->len;
-	if (off <= h->frontier && bytes_of(h)->run_cnt && !(flags & READ_MAPPED))
-		h->frontier = MAX(h->frontier, off + a->len);
-	consume_put_place(fs, h);
-	unpark(fs, p);
-	throttle_on_read(fs, req, h, a->len);
-	answer_send(fs, req, a, copy);
+	if (rd->off <= h->frontier && bytes_of(h)->run_cnt && !(rd->flags & READ_MAPPED))
+		h->frontier = MAX(h->frontier, rd->off + a->len);
+	consume_put_place(rd->fs, h);
+	unpark(rd->fs, rd->p);
+	throttle_on_read(rd->fs, rd->req, h, a->len);
+	answer_send(rd->fs, rd->req, a, copy);
 	hold_all(h, a);
 }
 
@@ -516,71 +513,68 @@ static bool awaits_end(struct fs_req *req, struct handle *h, size_t size, uint64
 	       fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic });
 }
 
-static void read_plain(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t off, unsigned flags, struct parked *p)
+static void read_plain(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	struct bytes *by = h->priv;
-	struct answer a = { .earlier = p ? gathered_rewind(&p->gathered, size) : NULL };
-	uint64_t plain = off;
-	struct be_why why;
+	struct answer a = { .earlier = rd->p ? gathered_rewind(&rd->p->gathered, rd->size) : NULL };
+	uint64_t plain = rd->off;
+	struct be_why why = { 0 };
 	int r = -ESPIPE;
 
-	if (!by->begun && !(flags & READ_MAPPED)) {
+	if (!by->begun && !(rd->flags & READ_MAPPED)) {
 		by->begun = true;
-		by->streaming = off == 0;
+		by->streaming = rd->off == 0;
 		by->streaming = by->streaming && !run_begin(h, 0, part_view(h->part)->start_pos);
 	}
 	/* A reader that seeks ahead relies on the positions of the partition file from then on. */
-	if (off > h->frontier && off < part_view(h->part)->end_pos && !(flags & READ_MAPPED))
+	if (rd->off > h->frontier && rd->off < part_view(h->part)->end_pos &&
+	    !(rd->flags & READ_MAPPED))
 		by->streaming = false;
-	if (!p && !(flags & READ_MAPPED) && awaits_end(req, h, size, off))
+	if (!rd->p && !(rd->flags & READ_MAPPED) && awaits_end(rd->req, h, rd->size, rd->off))
 		return;
-	if (by->streaming && off <= h->frontier && !(flags & READ_MAPPED))
-		r = gather_stream(fs, h, &a, size, off, &plain);
+	if (by->streaming && rd->off <= h->frontier && !(rd->flags & READ_MAPPED))
+		r = gather_stream(rd->fs, h, &a, rd->size, rd->off, &plain);
 	if (r == -ESPIPE)
-		r = partition_file_gather(fs, h, &a, size, off, flags);
+		r = partition_file_gather(rd->fs, h, &a, rd->size, rd->off, rd->flags);
 	if (r == -EAGAIN) {
-		consume_warm(fs, req, h, size, off, flags, p);
+		consume_warm(rd);
 	} else if (r == -ERANGE) {
-		partition_file_refuse_read(fs, req, h, flags, p);
+		partition_file_refuse_read(rd);
 	} else if (r) {
-		consume_fail(fs, req, h, p, r,
-			     r == -ESTALE ? bytes_stale_text(h, off, overtaken_text)
+		consume_fail(rd, r,
+			     r == -ESTALE ? bytes_stale_text(h, rd->off, overtaken_text)
 					  : fs_log_fault(h->part, r));
 	} else if (!a.len) {
 		/* A reader that polls the end, such as tail -f, outlasts an outage. */
-		r = by->has_met_end || flags & READ_MAPPED ? 0 : consume_check_end(h, &why);
+		r = by->has_met_end || rd->flags & READ_MAPPED ? 0 : consume_check_end(h, &why);
 		by->has_met_end |= !r;
-		if (r == -EAGAIN) {
-			consume_warm(fs, req, h, size, off, flags, p);
-		} else if (r) {
-			consume_fail(fs, req, h, p, r, why.text);
-		} else {
-			unpark(fs, p);
-			fs_reply_buf(req, NULL, 0);
-		}
+		if (r)
+			consume_retry_or_fail(rd, r, why.text);
+		else
+			consume_reply_end(rd);
 	} else {
-		finish(fs, req, h, p, &a, plain + a.len, size, off, flags);
+		finish(rd, &a, plain + a.len);
 	}
 }
 
 static const char stale_text[] =
 	"retention deleted the requested record; the next read resumes at the oldest record";
 
-void consume_fail_stale(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p)
+void consume_fail_stale(struct file_read *rd)
 {
 	char text[200];
 
-	if (!h->is_beyond) {
-		consume_fail(fs, req, h, p, -ESTALE, stale_text);
+	if (!rd->h->is_beyond) {
+		consume_fail(rd, -ESTALE, stale_text);
 		return;
 	}
 	snprintf(text, sizeof(text),
 		 "the log ended at %lld, before the requested offset: the offset is wrong, the "
 		 "topic was recreated, or records were lost; the next read resumes from that end",
-		 (long long)h->met_end);
-	h->is_beyond = false;
-	consume_fail(fs, req, h, p, -ESTALE, text);
+		 (long long)rd->h->met_end);
+	rd->h->is_beyond = false;
+	consume_fail(rd, -ESTALE, text);
 }
 
 /* What the handle has read last is no more: it goes on at the end. */
@@ -596,45 +590,44 @@ static bool has_lost_end(struct handle *h, uint64_t off)
 	return true;
 }
 
-static void read_lines(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t off, unsigned flags, struct parked *p)
+static void read_lines(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	struct bytes *by = h->priv;
 	struct answer a = { 0 };
 	uint64_t plain = 0;
 	int r = 0;
 
-	size = MIN(size, (size_t)STREAM_ANSWER_MAX);
-	if (off > h->frontier) {
-		consume_fail(fs, req, h, p, -ESPIPE,
+	rd->size = MIN(rd->size, (size_t)STREAM_ANSWER_MAX);
+	if (rd->off > h->frontier) {
+		consume_fail(rd, -ESPIPE,
 			     "cannot seek to a stream position that this file has not reached");
 		return;
 	}
 	if (by->stale_due) {
 		by->stale_due = false;
-		consume_fail_stale(fs, req, h, p);
+		consume_fail_stale(rd);
 		return;
 	}
 	if (!by->resolved)
 		r = resolve(h);
 	if (!r)
-		r = gather_stream(fs, h, &a, size, off, &plain);
+		r = gather_stream(rd->fs, h, &a, rd->size, rd->off, &plain);
 	if (r == -EAGAIN) {
-		consume_warm(fs, req, h, size, off, flags, p);
-	} else if ((r == -ENODATA || (!r && !a.len)) && !h->is_range && has_lost_end(h, off)) {
-		consume_fail_stale(fs, req, h, p);
+		consume_warm(rd);
+	} else if ((r == -ENODATA || (!r && !a.len)) && !h->is_range && has_lost_end(h, rd->off)) {
+		consume_fail_stale(rd);
 	} else if (r == -ENODATA || (!r && !a.len && !h->is_range)) {
-		consume_wait(fs, req, h, size, off, flags, p);
+		consume_wait(rd);
 	} else if (r) {
-		consume_fail(fs, req, h, p, r,
-			     r == -ESTALE   ? bytes_stale_text(h, off, stale_text)
+		consume_fail(rd, r,
+			     r == -ESTALE   ? bytes_stale_text(h, rd->off, stale_text)
 			     : r == -ESPIPE ? "cannot seek back that far in a stream"
 					    : fs_log_fault(h->part, r));
 	} else if (!a.len) {
-		unpark(fs, p);
-		fs_reply_buf(req, NULL, 0);
+		consume_reply_end(rd);
 	} else {
-		finish(fs, req, h, p, &a, plain, size, off, flags);
+		finish(rd, &a, plain);
 	}
 }
 
@@ -652,18 +645,17 @@ static int consume_ask(struct fs *fs, struct handle *h, size_t size, uint64_t of
 	return h->part ? part_open(h->part, &why) : part_open_all(h->topic);
 }
 
-static void begin_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t off, unsigned flags)
+static void begin_read(struct file_read *rd)
 {
-	if (consume_fail_offline(fs, req, h, flags, NULL))
+	if (consume_fail_offline(rd))
 		return;
 	/* Only a broker with a replica knows whether there is more. A mapping ends at a size that
 	 * this mount has already reported. */
-	if (!(h->mode == READ_PLAIN && flags & READ_MAPPED) &&
-	    consume_ask(fs, h, size, off) == -EAGAIN)
-		fs_redo(req);
+	if (!(rd->h->mode == READ_PLAIN && rd->flags & READ_MAPPED) &&
+	    consume_ask(rd->fs, rd->h, rd->size, rd->off) == -EAGAIN)
+		fs_redo(rd->req);
 	else
-		consume_read(fs, req, h, size, off, flags, NULL);
+		consume_read(rd);
 }
 
 static int reopen_logs(struct handle *h, struct be_why *why)
@@ -671,18 +663,17 @@ static int reopen_logs(struct handle *h, struct be_why *why)
 	return h->part ? part_open(h->part, why) : part_open_all(h->topic);
 }
 
-static void try_plain(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		      uint64_t off, unsigned flags, struct parked *p)
+static void try_plain(struct file_read *rd)
 {
-	read_plain(fs, req, h, MIN(size, (size_t)FUSE_WRITE_MAX), off, flags, p);
-	consume_put_place(fs, h);
+	rd->size = MIN(rd->size, (size_t)FUSE_WRITE_MAX);
+	read_plain(rd);
+	consume_put_place(rd->fs, rd->h);
 }
 
-static void try_lines(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		      uint64_t off, unsigned flags, struct parked *p)
+static void try_lines(struct file_read *rd)
 {
-	read_lines(fs, req, h, size, off, flags, p);
-	consume_put_place(fs, h);
+	read_lines(rd);
+	consume_put_place(rd->fs, rd->h);
 }
 
 static bool lines_ready(struct fs *fs, struct handle *h)

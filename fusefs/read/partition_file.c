@@ -81,15 +81,14 @@ int partition_file_gather(struct fs *fs, struct handle *h, struct answer *a, siz
 	return a->len || err == -ENODATA ? 0 : err;
 }
 
-void partition_file_refuse_read(struct fs *fs, struct fs_req *req, struct handle *h, unsigned flags,
-				struct parked *p)
+void partition_file_refuse_read(struct file_read *rd)
 {
 	const bool may_fall_back =
-		flags & READ_MAPPED && !shifted_end(h) && !bytes_of(h)->has_met_end;
+		rd->flags & READ_MAPPED && !shifted_end(rd->h) && !bytes_of(rd->h)->has_met_end;
 
 	/* After EINVAL, a program that uses sendfile() or splice() falls back to read(). Node.js
 	 * then tries sendfile() again, and would do so forever at the end of the records. */
-	consume_fail(fs, req, h, p, may_fall_back ? -EINVAL : -ESTALE,
+	consume_fail(rd, may_fall_back ? -EINVAL : -ESTALE,
 		     "records up to this byte position were deleted: reopen the file and read it "
 		     "from the start, or use PARTITION@earliest.., which has only the remaining "
 		     "records");

@@ -13,8 +13,7 @@
 MUST_CHECK int partition_file_gather(struct fs *fs, struct handle *h, struct answer *a, size_t size,
 				     uint64_t off, unsigned flags);
 /* Fails a read after -ERANGE. */
-void partition_file_refuse_read(struct fs *fs, struct fs_req *req, struct handle *h, unsigned flags,
-				struct parked *p);
+void partition_file_refuse_read(struct file_read *rd);
 /* For SEEK_END in any open file. Returns true if the request has failed or will be retried. */
 bool partition_file_stops_seek_end(struct fs_req *req, struct handle *h);
 /* Replies to SEEK_DATA before the end of the file. */

@@ -15,16 +15,6 @@
 /* A read keeps at most this many bytes after its own, if it must render them to reach a mark. */
 #define AHEAD_BYTES (4 * MIB)
 
-struct request {
-	struct fs *fs;
-	struct fs_req *req;
-	struct handle *h;
-	size_t size;
-	uint64_t off;
-	unsigned flags;
-	struct parked *p;
-};
-
 int range_open(struct handle *h, uint32_t part_cnt, int32_t tid)
 {
 	struct range *r;
@@ -197,108 +187,96 @@ uint64_t range_size(const struct handle *h)
 
 /* ---- Reads ---- */
 
-static void read_sequentially(const struct request *q)
+static void wait_or_fail(struct file_read *rd, int err)
 {
-	q->h->ops->try_read(q->fs, q->req, q->h, q->size, q->off, q->flags, q->p);
-}
-
-static void wait_or_fail(const struct request *q, int err)
-{
-	if (err == -EINPROGRESS) {
-		/* The read is making progress, so its next cache miss need not block the broker. */
-		if (q->p)
-			q->p->tries = 0;
-		consume_again(q->fs, q->req, q->h, q->size, q->off, q->flags, q->p);
-	} else if (err == -EAGAIN) {
-		consume_warm(q->fs, q->req, q->h, q->size, q->off, q->flags, q->p);
-	} else {
-		consume_fail(q->fs, q->req, q->h, q->p, err == RANGE_CHANGED ? -ESTALE : err,
-			     error_text(q->h, err));
-	}
+	/* The read is making progress, so its next cache miss need not block the broker. */
+	if (err == -EINPROGRESS && rd->p)
+		rd->p->tries = 0;
+	consume_retry_or_fail(rd, err == RANGE_CHANGED ? -ESTALE : err, error_text(rd->h, err));
 }
 
 /*
  * Retention has deleted the bytes of a read. A sequential reader gets ESTALE once, and continues at
  * the oldest record. `next` has the offsets at the position of the read, or is NULL if unknown.
  */
-static void on_overtaken(const struct request *q, const int64_t *next)
+static void on_overtaken(struct file_read *rd, const int64_t *next)
 {
-	struct handle *h = q->h;
+	struct handle *h = rd->h;
 	struct range *r = h->range;
 
 	/* The kernel discards the error of any part of a long read() but the first. */
-	if (!next || q->off != r->read_end || q->flags & READ_MAPPED || r->may_hide_error ||
+	if (!next || rd->off != r->read_end || rd->flags & READ_MAPPED || r->may_hide_error ||
 	    r->s.is_following) {
 		r->may_hide_error = false;
-		wait_or_fail(q, -ESTALE);
+		wait_or_fail(rd, -ESTALE);
 		return;
 	}
 	r->s.phase = RANGE_SEQUENTIAL;
 	r->s.is_active = false;
-	h->frontier = q->off;
+	h->frontier = rd->off;
 	h->ops->range->continue_at(h, next);
-	range_changed(q->fs, h);
-	read_sequentially(q);
+	range_changed(rd->fs, h);
+	h->ops->try_read(rd);
 }
 
 /* Call before the reply. */
-static void count_read(const struct request *q, size_t len)
+static void count_read(struct file_read *rd, size_t len)
 {
-	struct range *r = q->h->range;
+	struct range *r = rd->h->range;
 
-	throttle_on_read(q->fs, q->req, q->h, len);
-	if (!(q->flags & READ_MAPPED)) {
-		range_on_read(q->fs, q->h, q->size, len);
-		r->read_end = q->off + len;
+	throttle_on_read(rd->fs, rd->req, rd->h, len);
+	if (!(rd->flags & READ_MAPPED)) {
+		range_on_read(rd->fs, rd->h, rd->size, len);
+		r->read_end = rd->off + len;
 		r->may_hide_error = len > STREAM_ANSWER_MAX;
 	}
-	if (q->h->part)
-		q->h->part->bytes_out += len;
-	unpark(q->fs, q->p);
+	if (rd->h->part)
+		rd->h->part->bytes_out += len;
+	unpark(rd->fs, rd->p);
 }
 
 /* A page cache read must be complete, because the kernel takes a short reply for the end of the
  * file. Any other read returns the bytes before an error, and the next read gets the error. */
-static bool may_be_short(const struct request *q, int err)
+static bool may_be_short(struct file_read *rd, int err)
 {
-	return !(q->flags & READ_MAPPED) && err != -EAGAIN && err != -EINPROGRESS;
+	return !(rd->flags & READ_MAPPED) && err != -EAGAIN && err != -EINPROGRESS;
 }
 
 /* Reads dense lines of one partition straight from its file. */
-static void read_bytes(const struct request *q, size_t len)
+static void read_bytes(struct file_read *rd, size_t len)
 {
-	struct range *r = q->h->range;
-	const uint64_t pos = r->s.base_pos + q->off;
+	struct range *r = rd->h->range;
+	const uint64_t pos = r->s.base_pos + rd->off;
 	struct segment *old = r->held;
-	struct answer a = { .earlier = q->p ? gathered_rewind(&q->p->gathered, len) : NULL };
+	struct answer a = { .earlier = rd->p ? gathered_rewind(&rd->p->gathered, len) : NULL };
 	uint64_t next;
 	bool is_copied;
 	int err = 0;
 
 	while (!err && a.len < len) {
 		if (a.cnt == ANSWER_EXTENT_CNT_MAX)
-			err = answer_fold(q->fs, &a);
+			err = answer_fold(rd->fs, &a);
 		if (!err)
-			err = answer_add(&a, q->h->part, pos + a.len, len - a.len, &next);
+			err = answer_add(&a, rd->h->part, pos + a.len, len - a.len, &next);
 	}
-	if (a.len && may_be_short(q, err))
+	if (a.len && may_be_short(rd, err))
 		err = 0;
-	if (!err && !(q->p && q->p->tries >= DISK_MISSES_MAX) &&
-	    !answer_is_warm(q->fs, &a, q->h->part, pos + a.len))
+	if (!err && !(rd->p && rd->p->tries >= DISK_MISSES_MAX) &&
+	    !answer_is_warm(rd->fs, &a, rd->h->part, pos + a.len))
 		err = -EAGAIN;
-	is_copied = answer_is_short(q->fs, &a);
+	is_copied = answer_is_short(rd->fs, &a);
 	if (!err && is_copied)
-		err = answer_copy(q->fs, &a);
+		err = answer_copy(rd->fs, &a);
 	if (err == -ESTALE) {
-		on_overtaken(q, r->first);
+		on_overtaken(rd, r->first);
 	} else if (err) {
-		wait_or_fail(q, err == -ENXIO || err == -ENODATA ? RANGE_CHANGED : err);
+		wait_or_fail(rd, err == -ENXIO || err == -ENODATA ? RANGE_CHANGED : err);
 	} else {
 		/* Retention then cannot take away the rest of a record that was partly read. */
 		r->held = a.cnt ? a.extents[a.cnt - 1].seg : NULL;
 		part_hold(r->held);
-		count_read(q, a.len);
-		answer_send(q->fs, q->req, &a, is_copied);
+		count_read(rd, a.len);
+		answer_send(rd->fs, rd->req, &a, is_copied);
 		part_unhold(old);
 	}
 }
@@ -359,146 +337,144 @@ static size_t ready_len(const struct range *r, uint64_t off)
 }
 
 /* A sequential read of Kafka batches returns whole batches, unless the first one does not fit. */
-static size_t cut_at_batch(const struct request *q, size_t len)
+static size_t cut_at_batch(struct file_read *rd, size_t len)
 {
-	struct range *r = q->h->range;
-	const uint64_t end = q->off + len;
+	struct range *r = rd->h->range;
+	const uint64_t end = rd->off + len;
 
-	if (q->h->view.format != VIEW_BATCH || q->flags & READ_MAPPED || r->batch_pos < q->off ||
-	    q->off != r->read_end)
+	if (rd->h->view.format != VIEW_BATCH || rd->flags & READ_MAPPED || r->batch_pos < rd->off ||
+	    rd->off != r->read_end)
 		return len;
 	while (r->batch_pos < end) {
 		int64_t next = wire_batch_len(r->text.data + (r->batch_pos - r->text_pos),
 					      ready_len(r, r->batch_pos));
 
-		if (next <= 0 || (r->batch_pos + (uint64_t)next > end && r->batch_pos > q->off))
+		if (next <= 0 || (r->batch_pos + (uint64_t)next > end && r->batch_pos > rd->off))
 			break;
 		r->batch_pos += (uint64_t)next;
 	}
-	return r->batch_pos > q->off ? (size_t)(MIN(r->batch_pos, end) - q->off) : len;
+	return r->batch_pos > rd->off ? (size_t)(MIN(r->batch_pos, end) - rd->off) : len;
 }
 
 /* A read that reaches the sized end continues with the bytes that the file has gained since. */
-static void reply_records(const struct request *q, size_t len)
+static void reply_records(struct file_read *rd, size_t len)
 {
-	const struct range *r = q->h->range;
-	struct iovec iov[2] = { { r->text.data + (q->off - r->text_pos), len } };
+	const struct range *r = rd->h->range;
+	struct iovec iov[2] = { { r->text.data + (rd->off - r->text_pos), len } };
 
-	if (q->off + len == r->s.size)
-		iov[1] = range_followed_bytes(q->h, r->s.size, q->size - len);
+	if (rd->off + len == r->s.size)
+		iov[1] = range_followed_bytes(rd->h, r->s.size, rd->size - len);
 	len += iov[1].iov_len;
-	if (q->flags & READ_MAPPED && len < q->size && q->off + len < range_size(q->h)) {
-		wait_or_fail(q, -ESPIPE);
+	if (rd->flags & READ_MAPPED && len < rd->size && rd->off + len < range_size(rd->h)) {
+		wait_or_fail(rd, -ESPIPE);
 		return;
 	}
-	count_read(q, len);
-	if (iov[1].iov_len && !(q->flags & READ_MAPPED)) {
-		q->h->frontier = MAX(q->h->frontier, q->off + len);
-		relay_put_frontier(q->fs, q->h, q->h->frontier);
+	count_read(rd, len);
+	if (iov[1].iov_len && !(rd->flags & READ_MAPPED)) {
+		rd->h->frontier = MAX(rd->h->frontier, rd->off + len);
+		relay_put_frontier(rd->fs, rd->h, rd->h->frontier);
 	}
-	fs_reply(q->req, &(struct fs_reply){ .data = { iov[0].iov_base, iov[0].iov_len },
-					     .more = { iov[1].iov_base, iov[1].iov_len } });
+	fs_reply(rd->req, &(struct fs_reply){ .data = { iov[0].iov_base, iov[0].iov_len },
+					      .more = { iov[1].iov_base, iov[1].iov_len } });
 }
 
-static void read_records(const struct request *q, size_t len)
+static void read_records(struct file_read *rd, size_t len)
 {
-	struct range *r = q->h->range;
-	int err = ready_len(r, q->off) >= len ? 0 : render(r, q->off, q->off + len);
+	struct range *r = rd->h->range;
+	int err = ready_len(r, rd->off) >= len ? 0 : render(r, rd->off, rd->off + len);
 	const struct range_mark *m;
 
 	if (err == RANGE_CHANGED) {
-		range_cache_drop(&q->fs->ranges, &r->key);
+		range_cache_drop(&rd->fs->ranges, &r->key);
 		r->is_cacheable = false;
 	}
-	if (!err || (ready_len(r, q->off) && may_be_short(q, err))) {
-		reply_records(q, cut_at_batch(q, MIN(len, ready_len(r, q->off))));
+	if (!err || (ready_len(r, rd->off) && may_be_short(rd, err))) {
+		reply_records(rd, cut_at_batch(rd, MIN(len, ready_len(r, rd->off))));
 	} else if (err == -ESTALE) {
-		m = range_index_find(&r->index, q->off);
-		on_overtaken(q, m->pos == q->off ? m->next : NULL);
+		m = range_index_find(&r->index, rd->off);
+		on_overtaken(rd, m->pos == rd->off ? m->next : NULL);
 	} else {
-		wait_or_fail(q, err);
+		wait_or_fail(rd, err);
 	}
 }
 
 /* Whether an earlier read is unfinished. Reads share the walk, so they must take turns. */
-static bool is_busy(const struct request *q)
+static bool is_busy(struct file_read *rd)
 {
-	LIST_FOREACH(pos, &q->h->parked) {
+	LIST_FOREACH(pos, &rd->h->parked) {
 		const struct parked *p = LIST_ENTRY(pos, struct parked, link);
 
 		if (p->kind == PARK_DATA || p->kind == PARK_WARM)
-			return p != q->p;
+			return p != rd->p;
 	}
 	return false;
 }
 
-static void read_sized(const struct request *q)
+static void read_sized(struct file_read *rd)
 {
-	struct range *r = q->h->range;
-	size_t len = (size_t)MIN(r->s.size - MIN(q->off, r->s.size), (uint64_t)q->size);
+	struct range *r = rd->h->range;
+	size_t len = (size_t)MIN(r->s.size - MIN(rd->off, r->s.size), (uint64_t)rd->size);
 
 	if (!r->s.is_active) {
 		r->s.is_active = true;
-		range_changed(q->fs, q->h);
+		range_changed(rd->fs, rd->h);
 	}
 	if (r->s.is_stale) {
 		/* The kernel retries a failed read of a mapping, so that error must be permanent.
 		 */
-		if (!(q->flags & READ_MAPPED)) {
+		if (!(rd->flags & READ_MAPPED)) {
 			r->s.is_stale = false;
-			range_changed(q->fs, q->h);
+			range_changed(rd->fs, rd->h);
 		}
-		consume_fail_stale(q->fs, q->req, q->h, q->p);
+		consume_fail_stale(rd);
 	} else if (!len) {
-		range_on_read(q->fs, q->h, q->size, 0);
-		unpark(q->fs, q->p);
-		fs_reply_buf(q->req, NULL, 0);
-	} else if (r->s.is_dense && q->h->part) {
-		read_bytes(q, MIN(len, (size_t)FUSE_WRITE_MAX));
-	} else if (is_busy(q)) {
-		consume_queue(q->fs, q->req, q->h, q->size, q->off, q->flags, q->p);
+		range_on_read(rd->fs, rd->h, rd->size, 0);
+		consume_reply_end(rd);
+	} else if (r->s.is_dense && rd->h->part) {
+		read_bytes(rd, MIN(len, (size_t)FUSE_WRITE_MAX));
+	} else if (is_busy(rd)) {
+		consume_queue(rd);
 	} else {
-		read_records(q, len);
+		read_records(rd, len);
 	}
 }
 
-static bool is_sequential(const struct request *q)
+static bool is_sequential(struct file_read *rd)
 {
-	const struct handle *h = q->h;
+	const struct handle *h = rd->h;
 
 	if (h->range->s.is_active)
 		return false;
 	if (h->range->s.has_size)
-		return q->off == h->frontier && !(q->flags & READ_MAPPED);
-	return q->off <= h->frontier && h->ops->range->holds(h, q->off);
+		return rd->off == h->frontier && !(rd->flags & READ_MAPPED);
+	return rd->off <= h->frontier && h->ops->range->holds(h, rd->off);
 }
 
-void range_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		unsigned flags, struct parked *p)
+void range_read(struct file_read *rd)
 {
-	const struct request q = { fs, req, h, size, off, flags, p };
-	const bool is_next = is_sequential(&q);
+	struct handle *h = rd->h;
+	const bool is_next = is_sequential(rd);
 	struct range *r = h->range;
 	int err;
 
-	if (r->s.is_following && off >= r->s.size) {
-		range_read_followed(fs, req, h, size, off, flags, p);
+	if (r->s.is_following && rd->off >= r->s.size) {
+		range_read_followed(rd);
 		return;
 	}
 	r->walk.work_left = READ_WORK_MAX;
 	/* The sequential reader may start later than an unfinished computation did. */
 	if (is_next && !h->frontier && r->s.phase < RANGE_SIZED)
 		r->s.phase = RANGE_NEW;
-	err = is_next ? range_find_ends(fs, h) : range_compute_size(fs, h);
+	err = is_next ? range_find_ends(rd->fs, h) : range_compute_size(rd->fs, h);
 	if (err == -EINPROGRESS || err == -EAGAIN || (err && !is_next)) {
-		wait_or_fail(&q, err);
+		wait_or_fail(rd, err);
 	} else if (r->s.is_lost ||
-		   (r->s.phase == RANGE_SEQUENTIAL && r->s.size && flags & READ_MAPPED)) {
-		wait_or_fail(&q, RANGE_CHANGED);
+		   (r->s.phase == RANGE_SEQUENTIAL && r->s.size && rd->flags & READ_MAPPED)) {
+		wait_or_fail(rd, RANGE_CHANGED);
 	} else if (is_next || r->s.phase == RANGE_SEQUENTIAL) {
 		r->s.is_stale = false;
-		read_sequentially(&q);
+		h->ops->try_read(rd);
 	} else {
-		read_sized(&q);
+		read_sized(rd);
 	}
 }

@@ -31,8 +31,7 @@ void range_close(struct fs *fs, struct handle *h);
 /* The memory of the file's range, or 0 if it has none. */
 size_t range_bytes(const struct handle *h);
 /* Implements file_ops.try_read_range(). */
-void range_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		unsigned flags, struct parked *p);
+void range_read(struct file_read *rd);
 
 /* The open range that a request for a node's attributes refers to, or NULL. */
 struct handle *range_of_request(struct fs_req *req, const struct node *n);

@@ -131,19 +131,19 @@ struct iovec range_followed_bytes(const struct handle *h, uint64_t pos, size_t m
 			       (size_t)MIN(text_end(w) - pos, (uint64_t)max) };
 }
 
-void range_read_followed(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			 uint64_t off, unsigned flags, struct parked *p)
+void range_read_followed(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	const struct window *w = window_of(h);
 
-	if (off > text_end(w) || (flags & READ_MAPPED && off >= w->text_start)) {
-		const struct iovec bytes = range_followed_bytes(h, off, size);
+	if (rd->off > text_end(w) || (rd->flags & READ_MAPPED && rd->off >= w->text_start)) {
+		const struct iovec bytes = range_followed_bytes(h, rd->off, rd->size);
 
-		unpark(fs, p);
-		fs_reply_buf(req, bytes.iov_base, bytes.iov_len);
+		unpark(rd->fs, rd->p);
+		fs_reply_buf(rd->req, bytes.iov_base, bytes.iov_len);
 		return;
 	}
 	h->range->has_error_ahead = false;
-	h->frontier = MAX(h->frontier, off);
-	window_read(fs, req, h, size, off, flags, p);
+	h->frontier = MAX(h->frontier, rd->off);
+	window_read(rd);
 }

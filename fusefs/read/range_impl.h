@@ -85,8 +85,7 @@ bool range_retries(struct fs_req *req, int err);
 uint64_t range_followed_size(const struct handle *h);
 /* Returns up to `max` of those that are in memory. */
 struct iovec range_followed_bytes(const struct handle *h, uint64_t pos, size_t max);
-void range_read_followed(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			 uint64_t off, unsigned flags, struct parked *p);
+void range_read_followed(struct file_read *rd);
 
 /* range_size.c. The first three return -EINPROGRESS when the walk's work is used up. */
 /* Records where the range starts. Does nothing once the file has returned data. */

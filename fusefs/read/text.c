@@ -119,11 +119,22 @@ static const char text_readme[] =
 	"  rmdir topics/orders    delete the topic (rm -r fails and deletes nothing)\n"
 	"  mv trash/topics/orders@17 topics/orders    undo that, by default within a day\n";
 
+/* The files that be_text() renders. */
+static const struct {
+	enum node_kind kind;
+	enum be_text text;
+} broker_texts[] = {
+	{ NODE_METRICS, BE_TEXT_METRICS },	 { NODE_BROKERS, BE_TEXT_BROKERS },
+	{ NODE_CONTROLLER, BE_TEXT_CONTROLLER }, { NODE_PARTITIONS, BE_TEXT_PARTITIONS },
+	{ NODE_CONTROL, BE_TEXT_JOBS },		 { NODE_SETTINGS, BE_TEXT_SETTINGS },
+	{ NODE_OVERRIDES, BE_TEXT_OVERRIDES },	 { NODE_PLAN, BE_TEXT_PLAN },
+	{ NODE_SOCKET, BE_TEXT_SOCKET },	 { NODE_SCHEMA_LIST, BE_TEXT_SCHEMAS },
+	{ NODE_CONFIG, BE_TEXT_CONFIG },	 { NODE_STATUS, BE_TEXT_STATUS },
+};
+
 static int fill_all(struct fs *fs, const struct where *w, const struct be_caller *c,
 		    struct buf *out, uint64_t *ret_seq, struct be_why *why)
 {
-	enum be_text what;
-
 	/* Metrics tell what groups have committed, too. */
 	if (w->group || w->kind == NODE_METRICS)
 		member_flush(fs);
@@ -143,49 +154,17 @@ static int fill_all(struct fs *fs, const struct where *w, const struct be_caller
 	case NODE_HEALTH:
 		member_flush(fs);
 		return be_health_print(fs->host, c, out);
-	case NODE_METRICS:
-		what = BE_TEXT_METRICS;
-		break;
-	case NODE_BROKERS:
-		what = BE_TEXT_BROKERS;
-		break;
-	case NODE_CONTROLLER:
-		what = BE_TEXT_CONTROLLER;
-		break;
-	case NODE_PARTITIONS:
-		what = BE_TEXT_PARTITIONS;
-		break;
-	case NODE_CONTROL:
-		what = BE_TEXT_JOBS;
-		break;
-	case NODE_SETTINGS:
-		what = BE_TEXT_SETTINGS;
-		break;
-	case NODE_OVERRIDES:
-		what = BE_TEXT_OVERRIDES;
-		break;
-	case NODE_PLAN:
-		what = BE_TEXT_PLAN;
-		break;
-	case NODE_SOCKET:
-		what = BE_TEXT_SOCKET;
-		break;
-	case NODE_SCHEMA_LIST:
-		what = BE_TEXT_SCHEMAS;
-		break;
 	case NODE_SCHEMA:
 	case NODE_SUBJECT_CONFIG:
 		return schema_file_fill(fs, w, out);
-	case NODE_CONFIG:
-		what = BE_TEXT_CONFIG;
-		break;
-	case NODE_STATUS:
-		what = BE_TEXT_STATUS;
-		break;
 	default:
-		return -EINVAL;
+		break;
 	}
-	return be_text(fs->host, what, w->topic, out);
+	for (unsigned i = 0; i < ARRAY_CNT(broker_texts); i++) {
+		if (broker_texts[i].kind == w->kind)
+			return be_text(fs->host, broker_texts[i].text, w->topic, out);
+	}
+	return -EINVAL;
 }
 
 static int fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
@@ -256,8 +235,9 @@ int text_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)
 
 /* Makes the text of a file that the process before has opened. False: the request is answered, done
  * again, or handed on. */
-static bool make_due(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off)
+static bool make_due(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	const struct where w = { .kind = h->kind,
 				 .topic = h->topic,
 				 .group = h->group,
@@ -268,31 +248,33 @@ static bool make_due(struct fs *fs, struct fs_req *req, struct handle *h, size_t
 	struct be_caller c;
 	int r;
 
-	if (off && !h->can_write) {
-		if (off < t->old_end)
-			fs_refuse_handle(req, -ESTALE, h,
+	if (rd->off && !h->can_write) {
+		if (rd->off < t->old_end)
+			fs_refuse_handle(rd->req, -ESTALE, h,
 					 "the broker restarted during the read: read the file "
 					 "again from the start");
 		else
-			fs_reply_buf(req, NULL, 0);
+			fs_reply_buf(rd->req, NULL, 0);
 		return false;
 	}
 	/* The process before coordinated the groups. */
-	if (remote_is_text(h->kind) && remote_is_away(fs, h->group)) {
-		remote_read(fs, req, h, size, off, 0);
+	if (remote_is_text(h->kind) && remote_is_away(rd->fs, h->group)) {
+		rd->flags = 0;
+		remote_read(rd);
 		return false;
 	}
-	if (fs_awaits_text(req, h->kind))
+	if (fs_awaits_text(rd->req, h->kind))
 		return false;
-	fs_caller(req, &c);
+	fs_caller(rd->req, &c);
 	if (h->kind == NODE_MEMBER)
 		c.tgid = handle_tgid(h, c.pid);
 	buf_reset(&t->buf);
-	r = fill(fs, &w, &c, &t->buf, &t->errors_seq, &why);
+	r = fill(rd->fs, &w, &c, &t->buf, &t->errors_seq, &why);
 	if (r == -EAGAIN)
-		fs_redo(req);
+		fs_redo(rd->req);
 	else if (r)
-		fs_refuse_handle(req, r, h, "%s", *why.text ? why.text : "cannot read the file");
+		fs_refuse_handle(rd->req, r, h, "%s",
+				 *why.text ? why.text : "cannot read the file");
 	t->is_due = r;
 	return !r;
 }
@@ -342,28 +324,28 @@ static int errors_more(struct fs *fs, struct handle *h)
 	return fill(fs, &w, &c, &t->buf, &t->errors_seq, NULL);
 }
 
-void text_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-	       unsigned flags)
+void text_read(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	struct text *t = h->priv;
 	size_t len, pos;
 
-	if (t->is_due && !make_due(fs, req, h, size, off))
+	if (t->is_due && !make_due(rd))
 		return;
 	if (h->can_write)
-		off = rdwr_text_pos(h, t->buf.len, size, off);
-	if (h->kind == NODE_ERRORS && off >= text_end(h) && errors_more(fs, h)) {
-		fs_reply_err(req, -ENOMEM);
+		rd->off = rdwr_text_pos(h, t->buf.len, rd->size, rd->off);
+	if (h->kind == NODE_ERRORS && rd->off >= text_end(h) && errors_more(rd->fs, h)) {
+		fs_reply_err(rd->req, -ENOMEM);
 		return;
 	}
-	text_put(fs, h);
-	if (off < t->start) {
-		fs_reply_err(req, -ESPIPE);
+	text_put(rd->fs, h);
+	if (rd->off < t->start) {
+		fs_reply_err(rd->req, -ESPIPE);
 		return;
 	}
-	pos = (size_t)MIN(off - t->start, t->buf.len);
-	len = MIN(t->buf.len - pos, size);
-	fs_reply_buf(req, len ? t->buf.data + pos : NULL, len);
+	pos = (size_t)MIN(rd->off - t->start, t->buf.len);
+	len = MIN(t->buf.len - pos, rd->size);
+	fs_reply_buf(rd->req, len ? t->buf.data + pos : NULL, len);
 }
 
 /* tar saves only as many bytes as stat() reports. */

@@ -31,8 +31,7 @@ MUST_CHECK int text_open(struct fs *fs, struct handle *h, const struct where *w,
 			 struct be_caller *c, struct be_why *why);
 MUST_CHECK int text_resume(struct fs *fs, struct handle *h, const struct saved_file *saved);
 void text_put(struct fs *fs, const struct handle *h);
-void text_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-	       unsigned flags);
+void text_read(struct file_read *rd);
 void text_close(struct fs *fs, struct handle *h);
 size_t text_bytes(const struct handle *h);
 

@@ -40,22 +40,21 @@ static void release_file(struct fs *fs, struct handle *h)
 	free(f);
 }
 
-static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		      uint64_t off, unsigned flags)
+static void read_file(struct file_read *rd)
 {
-	struct verifiers_handle *f = h->priv;
+	struct verifiers_handle *f = rd->h->priv;
 	size_t len;
 
-	if (!f->is_complete && off + size > f->bytes.len) {
+	if (!f->is_complete && rd->off + rd->size > f->bytes.len) {
 		buf_reset(&f->bytes);
-		be_access_verifiers(fs->host, true, &f->bytes);
+		be_access_verifiers(rd->fs->host, true, &f->bytes);
 		f->is_complete = true;
 	}
-	len = off < f->bytes.len ? MIN(f->bytes.len - off, size) : 0;
+	len = rd->off < f->bytes.len ? MIN(f->bytes.len - rd->off, rd->size) : 0;
 	if (buf_err(&f->bytes))
-		fs_reply_err(req, -ENOMEM);
+		fs_reply_err(rd->req, -ENOMEM);
 	else
-		fs_reply_buf(req, len ? f->bytes.data + off : NULL, len);
+		fs_reply_buf(rd->req, len ? f->bytes.data + rd->off : NULL, len);
 }
 
 const struct file_ops verifiers_file_ops = {

@@ -15,26 +15,40 @@
 /* Many events can let a stream end, such as a rebalance or a partition that goes offline. */
 #define END_RECHECK_MS 100
 
-void consume_fail(struct fs *fs, struct fs_req *req, struct handle *h, struct parked *p, int err,
-		  const char *sentence)
+void consume_fail(struct file_read *rd, int err, const char *sentence)
 {
-	unpark(fs, p);
+	unpark(rd->fs, rd->p);
 	if (err == -EAGAIN || err == -EINTR)
-		fs_reply_err(req, err);
+		fs_reply_err(rd->req, err);
 	/* A broker that is stopping no longer asks the bucket or other brokers. */
-	else if (err == -EHOSTUNREACH && fs->ends)
-		fs_reply_err(req, -ENOTCONN);
+	else if (err == -EHOSTUNREACH && rd->fs->ends)
+		fs_reply_err(rd->req, -ENOTCONN);
 	else
-		fs_refuse_handle(req, err, h, "%s", sentence);
+		fs_refuse_handle(rd->req, err, rd->h, "%s", sentence);
 }
 
-bool consume_fail_offline(struct fs *fs, struct fs_req *req, struct handle *h, unsigned flags,
-			  struct parked *p)
+void consume_retry_or_fail(struct file_read *rd, int err, const char *sentence)
 {
-	if (!(flags & O_NONBLOCK) || h->view.format != VIEW_BATCH || !h->part ||
-	    !part_is_away(h->part))
+	if (err == -EAGAIN)
+		consume_warm(rd);
+	else if (err == -EINPROGRESS)
+		consume_again(rd);
+	else
+		consume_fail(rd, err, sentence);
+}
+
+void consume_reply_end(struct file_read *rd)
+{
+	unpark(rd->fs, rd->p);
+	fs_reply_buf(rd->req, NULL, 0);
+}
+
+bool consume_fail_offline(struct file_read *rd)
+{
+	if (!(rd->flags & O_NONBLOCK) || rd->h->view.format != VIEW_BATCH || !rd->h->part ||
+	    !part_is_away(rd->h->part))
 		return false;
-	consume_fail(fs, req, h, p, -EHOSTUNREACH, "the partition is offline");
+	consume_fail(rd, -EHOSTUNREACH, "the partition is offline");
 	return true;
 }
 
@@ -92,23 +106,20 @@ struct list *consume_list(struct handle *h)
 	return h->part ? &h->part->waiting : &h->topic->waiting;
 }
 
-static struct parked *park_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-				uint64_t off, unsigned flags, struct parked *p, enum park_kind kind)
+static struct parked *park_read(const struct file_read *rd, enum park_kind kind)
 {
-	bool is_new = !p;
+	struct parked *p = rd->p ?: park(rd->fs, rd->req, kind, rd->h);
 
-	if (is_new)
-		p = park(fs, req, kind, h);
 	if (!p)
 		return NULL;
 	p->kind = kind;
-	p->size = size;
-	p->off = off;
-	p->flags = flags;
+	p->size = rd->size;
+	p->off = rd->off;
+	p->flags = rd->flags;
 	/* A page fault cannot return EINTR: the kernel would raise SIGBUS. Partition files and
 	 * ranges never wait for new records, so this wait is bounded. */
-	if (is_new && !((h->mode == READ_PLAIN || h->range) && flags & READ_MAPPED))
-		fs_req_on_interrupt(req, on_interrupt, p);
+	if (!rd->p && !((rd->h->mode == READ_PLAIN || rd->h->range) && rd->flags & READ_MAPPED))
+		fs_req_on_interrupt(rd->req, on_interrupt, p);
 	return p;
 }
 
@@ -139,47 +150,45 @@ static int check_ends(struct handle *h, struct be_why *why)
 
 /* A stream with wait= and without a group has no record. Like a group's stream, it ignores
  * O_NONBLOCK, and outlasts an outage for request.timeout.ms. */
-static void wait_or_end(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			uint64_t off, unsigned flags, struct parked *p)
+static void wait_or_end(struct file_read *rd)
 {
-	bool is_overdue =
-		p && p->wait_end_ms && fs->be.timers->now_ms - p->wait_end_ms >= fs->be.timeout_ms;
+	bool is_overdue = rd->p && rd->p->wait_end_ms &&
+			  rd->fs->be.timers->now_ms - rd->p->wait_end_ms >= rd->fs->be.timeout_ms;
 	struct be_why why = { 0 };
 	int r;
 
-	flags &= ~(unsigned)O_NONBLOCK;
-	if (!h->options.wait_ms)
-		flags |= READ_HAS_WAITED;
-	r = flags & READ_HAS_WAITED ? check_ends(h, &why) : -ENOMSG;
-	if (!r) {
-		unpark(fs, p);
-		fs_reply_buf(req, NULL, 0);
-	} else if (r == -EAGAIN) {
-		consume_warm(fs, req, h, size, off, flags, p);
-	} else if (r == -EHOSTUNREACH && is_overdue) {
-		consume_fail(fs, req, h, p, r, why.text);
-	} else {
-		consume_park(fs, req, h, size, off, flags, p);
-	}
+	rd->flags &= ~(unsigned)O_NONBLOCK;
+	if (!rd->h->options.wait_ms)
+		rd->flags |= READ_HAS_WAITED;
+	r = rd->flags & READ_HAS_WAITED ? check_ends(rd->h, &why) : -ENOMSG;
+	if (!r)
+		consume_reply_end(rd);
+	else if (r == -EAGAIN)
+		consume_warm(rd);
+	else if (r == -EHOSTUNREACH && is_overdue)
+		consume_fail(rd, r, why.text);
+	else
+		consume_park(rd);
 }
 
-void consume_wait(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		  unsigned flags, struct parked *p)
+void consume_wait(struct file_read *rd)
 {
+	struct handle *h = rd->h;
+
 	if (h->kind == NODE_DATA && h->options.has_wait) {
-		wait_or_end(fs, req, h, size, off, flags, p);
+		wait_or_end(rd);
 		return;
 	}
-	if (flags & O_NONBLOCK) {
+	if (rd->flags & O_NONBLOCK) {
 		struct where w = { .kind = h->kind, .topic = h->topic };
 
 		/* Before EAGAIN, wait for records that were just acknowledged to their writer. */
-		if (!p && h->topic && fs_makes_sure(req, &w))
+		if (!rd->p && h->topic && fs_makes_sure(rd->req, &w))
 			return;
-		consume_fail(fs, req, h, p, -EAGAIN, "");
+		consume_fail(rd, -EAGAIN, "");
 		return;
 	}
-	consume_park(fs, req, h, size, off, flags, p);
+	consume_park(rd);
 }
 
 static void on_timer(struct timer *t)
@@ -209,120 +218,112 @@ static void arm_timer(struct fs *fs, struct parked *p)
 	timer_arm(fs->be.timers, &p->timer, due_ms);
 }
 
-void consume_park(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		  unsigned flags, struct parked *p)
+void consume_park(struct file_read *rd)
 {
-	if (!p && req->is_interrupted) {
-		fs_reply_err(req, -EINTR);
-		interrupted(fs, h);
+	struct handle *h = rd->h;
+	struct parked *p;
+
+	if (!rd->p && rd->req->is_interrupted) {
+		fs_reply_err(rd->req, -EINTR);
+		interrupted(rd->fs, h);
 		return;
 	}
-	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
+	p = park_read(rd, PARK_DATA);
 	if (!p || !p->req) /* the request was already interrupted */
 		return;
 	p->tries = 0;
 	list_put(consume_list(h), &p->wait.link);
 	if (stream_can_end(&h->options))
-		arm_timer(fs, p);
+		arm_timer(rd->fs, p);
 	if (h->member)
-		be_member_waits(fs->host, h->member);
+		be_member_waits(rd->fs->host, h->member);
 }
 
-void consume_warm(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		  unsigned flags, struct parked *p)
+void consume_warm(struct file_read *rd)
 {
+	struct parked *p;
 	int r;
 
-	if (consume_fail_offline(fs, req, h, flags, p))
+	if (consume_fail_offline(rd))
 		return;
-	p = park_read(fs, req, h, size, off, flags, p, PARK_WARM);
+	p = park_read(rd, PARK_WARM);
 	if (p && !p->req)
-		unpark(fs, p);
+		unpark(rd->fs, p);
 	if (!p || !p->req)
 		return;
-	p->since = parts_since(fs->parts);
-	r = part_fetch(fs->parts, &p->done);
+	p->since = parts_since(rd->fs->parts);
+	r = part_fetch(rd->fs->parts, &p->done);
 	if (r == -EINPROGRESS)
 		return;
 	p->tries = DISK_MISSES_MAX;
-	fs_on_done(fs, &p->done, 0, NULL);
+	fs_on_done(rd->fs, &p->done, 0, NULL);
 }
 
-void consume_again(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		   unsigned flags, struct parked *p)
+void consume_again(struct file_read *rd)
 {
-	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
+	struct parked *p = park_read(rd, PARK_DATA);
+
 	if (p && p->req)
-		list_put(&fs->again, &p->wait.link);
+		list_put(&rd->fs->again, &p->wait.link);
 }
 
-void consume_queue(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		   unsigned flags, struct parked *p)
+void consume_queue(struct file_read *rd)
 {
-	p = park_read(fs, req, h, size, off, flags, p, PARK_DATA);
+	struct parked *p = park_read(rd, PARK_DATA);
+
 	if (p && p->req)
-		list_put(&h->waiting, &p->wait.link);
+		list_put(&rd->h->waiting, &p->wait.link);
 }
 
 /* Opens the logs of a file that the previous process opened. Returns false if the read was parked
  * or has failed. */
-static bool open_again(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		       uint64_t off, unsigned flags, struct parked *p)
+static bool open_again(struct file_read *rd)
 {
 	struct be_why why = { 0 };
-	int r = h->ops->reopen(h, &why);
+	int r = rd->h->ops->reopen(rd->h, &why);
 
 	if (r == -EAGAIN)
-		consume_warm(fs, req, h, size, off, flags, p);
+		consume_warm(rd);
 	else if (r)
-		consume_fail(fs, req, h, p, r, *why.text ? why.text : "the log cannot be opened");
+		consume_fail(rd, r, *why.text ? why.text : "the log cannot be opened");
 	else
-		h->is_resumed = false;
+		rd->h->is_resumed = false;
 	return !r;
 }
 
-void consume_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		  unsigned flags, struct parked *p)
+void consume_read(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	const uint64_t fh = h->fh;
 	bool was; /* saved because one read may wake another */
 	struct be_why why;
 
-	fs->reads++;
-	parts_settle_disk(fs->parts);
-	if (p && permission_recheck_waiting(req, h, &why)) {
-		consume_fail(fs, req, h, p, -EACCES, why.text);
+	rd->fs->reads++;
+	parts_settle_disk(rd->fs->parts);
+	if (rd->p && permission_recheck_waiting(rd->req, h, &why)) {
+		consume_fail(rd, -EACCES, why.text);
 		return;
 	}
-	if (h->topic && handle_is_gone(h)) {
-		consume_fail(fs, req, h, p, -ESTALE, "the topic was deleted");
-		return;
-	}
-	if (h->group && handle_is_gone(h)) {
-		consume_fail(fs, req, h, p, -ESTALE, "the group was deleted");
+	if (handle_is_gone(h)) {
+		consume_fail(rd, -ESTALE,
+			     h->topic ? "the topic was deleted" : "the group was deleted");
 		return;
 	}
 	if (key_check_open_file(h, &why)) {
-		consume_fail(fs, req, h, p, -EOPNOTSUPP, why.text);
+		consume_fail(rd, -EOPNOTSUPP, why.text);
 		return;
 	}
-	if (h->ops->forward_read && h->ops->forward_read(fs, req, h, size, off, flags, p))
+	if (h->ops->forward_read && h->ops->forward_read(rd))
 		return;
 	if (h->ops->bytes && h->mode != READ_JOIN &&
-	    file_memory_refuses(fs, h->uid, h->charged >= size)) {
-		consume_fail(fs, req, h, p, -ENOMEM, FILE_MEMORY_TEXT);
+	    file_memory_refuses(rd->fs, h->uid, h->charged >= rd->size)) {
+		consume_fail(rd, -ENOMEM, FILE_MEMORY_TEXT);
 		return;
 	}
-	if (h->is_resumed && !open_again(fs, req, h, size, off, flags, p))
+	if (h->is_resumed && !open_again(rd))
 		return;
-	was = part_may_block(fs->parts, p && p->tries >= DISK_MISSES_MAX);
-	(h->range ? h->ops->try_read_range : h->ops->try_read)(fs, req, h, size, off, flags, p);
-	part_may_block(fs->parts, was);
-	file_memory_update(fs, fh);
-}
-
-void consume_begin_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			uint64_t off, unsigned flags)
-{
-	consume_read(fs, req, h, size, off, flags, NULL);
+	was = part_may_block(rd->fs->parts, rd->p && rd->p->tries >= DISK_MISSES_MAX);
+	(h->range ? h->ops->try_read_range : h->ops->try_read)(rd);
+	part_may_block(rd->fs->parts, was);
+	file_memory_update(rd->fs, fh);
 }

@@ -19,6 +19,7 @@
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/throttle.h"
+#include "lib/base/array.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -527,17 +528,9 @@ static int feed_first(struct handle *h, struct feed **ret, int64_t *ret_second)
 static int mark_put(struct handle *h, uint64_t pos)
 {
 	struct window *w = window_of(h);
-	uint64_t *marks;
 
-	if (w->mark_cnt == w->mark_cap) {
-		size_t cap = w->mark_cap ? w->mark_cap * 2 : 64;
-
-		marks = realloc(w->marks, cap * sizeof(*marks));
-		if (!marks)
-			return -ENOMEM;
-		w->marks = marks;
-		w->mark_cap = cap;
-	}
+	if (ARRAY_RESERVE(w->marks, w->mark_cnt, w->mark_cap, 64))
+		return -ENOMEM;
 	w->marks[w->mark_cnt++] = pos;
 	return 0;
 }
@@ -658,17 +651,9 @@ static void cut_window(struct handle *h)
 static int msg_len(const struct handle *h, uint64_t off, size_t *ret_len)
 {
 	const struct window *w = window_of(h);
-	size_t lo = 0, hi = w->mark_cnt;
+	const size_t lo = ARRAY_SEARCH(i, 0, w->mark_cnt, w->marks[i] < off);
 	uint64_t end;
 
-	while (lo < hi) {
-		size_t mid = (lo + hi) / 2;
-
-		if (w->marks[mid] < off)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
 	if (lo == w->mark_cnt || w->marks[lo] != off)
 		return -ESPIPE;
 	end = lo + 1 < w->mark_cnt ? w->marks[lo + 1] : w->text_start + w->text.len;
@@ -705,46 +690,37 @@ static int select_bytes(struct fs *fs, struct handle *h, size_t size, uint64_t o
 	return *ret_len > size ? -EMSGSIZE : 0;
 }
 
-void window_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		 unsigned flags, struct parked *p)
+void window_read(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	struct window *w = window_of(h);
 	uint64_t end = w->text_start + w->text.len;
 	size_t len = 0;
 	int r;
 
-	size = MIN(size, (size_t)STREAM_ANSWER_MAX);
+	rd->size = MIN(rd->size, (size_t)STREAM_ANSWER_MAX);
 	work_begin(h);
-	r = select_bytes(fs, h, size, off, &len);
+	r = select_bytes(rd->fs, h, rd->size, rd->off, &len);
 	if (w->text_start + w->text.len != end)
-		window_put(fs, h);
-	if (r == -EINPROGRESS) {
-		consume_again(fs, req, h, size, off, flags, p);
-		return;
-	}
-	if (r == -EAGAIN) {
-		/* Whose bytes were cold the disk knows: any log will do. */
-		consume_warm(fs, req, h, size, off, flags, p);
-		return;
-	}
+		window_put(rd->fs, h);
 	if (r == -ENOMSG && !window_is_drained(h)) {
-		consume_wait(fs, req, h, size, off, flags, p);
+		consume_wait(rd);
 		return;
 	}
 	if (r == -ESTALE) {
-		consume_fail_stale(fs, req, h, p);
+		consume_fail_stale(rd);
 		return;
 	}
 	if (r && r != -ENOMSG) {
-		consume_fail(fs, req, h, p, r, sentence(h, r));
+		consume_retry_or_fail(rd, r, sentence(h, r));
 		return;
 	}
-	unpark(fs, p);
-	range_on_read(fs, h, size, len);
-	relay_put_frontier(fs, h, MAX(h->frontier, off + len));
-	throttle_on_read(fs, req, h, len);
-	fs_reply_buf(req, w->text.data + (off - w->text_start), len);
-	h->frontier = MAX(h->frontier, off + len);
+	unpark(rd->fs, rd->p);
+	range_on_read(rd->fs, h, rd->size, len);
+	relay_put_frontier(rd->fs, h, MAX(h->frontier, rd->off + len));
+	throttle_on_read(rd->fs, rd->req, h, len);
+	fs_reply_buf(rd->req, w->text.data + (rd->off - w->text_start), len);
+	h->frontier = MAX(h->frontier, rd->off + len);
 	if (h->part)
 		h->part->bytes_out += len;
 	cut_window(h);

@@ -51,8 +51,7 @@ static inline struct window *window_of(const struct handle *h)
 }
 
 MUST_CHECK int window_open(struct fs *fs, struct handle *h, struct be_why *why);
-void window_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size, uint64_t off,
-		 unsigned flags, struct parked *p);
+void window_read(struct file_read *rd);
 /* Continues the search for the start and the end. Returns 0, -EINPROGRESS, -EAGAIN or an error. */
 MUST_CHECK int window_find_ends(struct handle *h);
 /* Adds the partitions that the topic of `all` has gained. They are read from their start. */

@@ -39,19 +39,12 @@ static void release_file(struct fs *fs, struct handle *h)
 	free(f);
 }
 
-static void read_file(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-		      uint64_t off, unsigned flags)
+static void read_file(struct file_read *rd)
 {
-	const struct access_handle *f = h->priv;
-	size_t len = off < f->text.len ? MIN(f->text.len - off, size) : 0;
+	const struct access_handle *f = rd->h->priv;
+	size_t len = rd->off < f->text.len ? MIN(f->text.len - rd->off, rd->size) : 0;
 
-	fs_reply_buf(req, len ? f->text.data + off : NULL, len);
-}
-
-static void finish_write(struct fs *fs, struct parked *p, int err, const struct be_why *why)
-{
-	fs_reply_value(p->req, p->req->in.data.len);
-	unpark(fs, p);
+	fs_reply_buf(rd->req, len ? f->text.data + rd->off : NULL, len);
 }
 
 /* Copies the data, with LF in place of CR and CR LF. */
@@ -89,8 +82,6 @@ static void write_file(struct fs *fs, struct fs_req *req, struct handle *h,
 	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
-	p->reply_fh = h->fh;
-	p->finish = finish_write;
 	r = be_access_write(fs->host, h->kind - NODE_USERS, h->uid, text, f->line_cnt + 1, &p->done,
 			    &why);
 	for (size_t i = 0; i < text.len; i++)

@@ -652,11 +652,10 @@ void produce_flush(struct fs *fs, struct fs_req *req, struct handle *h)
 		fs_reply_err(req, -err);
 }
 
-static void read_answers(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			 uint64_t off, unsigned flags)
+static void read_answers(struct file_read *rd)
 {
-	rdwr_read_answers(req, h, size, off);
-	relay_put_answers(fs, h);
+	rdwr_read_answers(rd->req, rd->h, rd->size, rd->off);
+	relay_put_answers(rd->fs, rd->h);
 }
 
 static bool has_answers(struct fs *fs, struct handle *h)

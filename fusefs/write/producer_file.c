@@ -526,10 +526,9 @@ static void producer_file_flush(struct fs *fs, struct fs_req *req, struct handle
 }
 
 /* The records of a producer are read from the partition. */
-static void read_nothing(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			 uint64_t off, unsigned flags)
+static void read_nothing(struct file_read *rd)
 {
-	fs_reply_buf(req, NULL, 0);
+	fs_reply_buf(rd->req, NULL, 0);
 }
 
 const struct file_ops producer_file_ops = {

@@ -667,27 +667,27 @@ static int run_query(struct fs *fs, struct fs_req *req, struct word text, struct
 
 /* The first read after the writes to @query runs the query. After -EAGAIN it must be repeated. The
  * saved state still has the whole query, so the next process runs it again. */
-static void schema_file_read(struct fs *fs, struct fs_req *req, struct handle *h, size_t size,
-			     uint64_t off, unsigned flags)
+static void schema_file_read(struct file_read *rd)
 {
+	struct handle *h = rd->h;
 	struct schema_file *f = h->priv;
 	struct be_why why = { 0 };
 	int r = 0;
 
 	if (!strcmp(h->name, QUERY) && f->written.text.len && !f->written.is_done) {
 		buf_reset(&f->text.buf);
-		r = run_query(fs, req, text_of(&f->written), &f->text.buf, &why);
+		r = run_query(rd->fs, rd->req, text_of(&f->written), &f->text.buf, &why);
 		f->written.is_done = r != -EAGAIN;
 		f->text.is_due = false;
 		rdwr_rewind_text(h);
 	}
 	if (r == -EAGAIN)
-		fs_reply_err(req, -EAGAIN);
+		fs_reply_err(rd->req, -EAGAIN);
 	else if (r)
-		fs_refuse_handle(req, r, h, "%s",
+		fs_refuse_handle(rd->req, r, h, "%s",
 				 *why.text ? why.text : "the schema is incomplete");
 	else
-		text_read(fs, req, h, size, off, flags);
+		text_read(rd);
 }
 
 /* ---- Opening and closing ---- */
