@@ -50,6 +50,9 @@ struct be_why {
 	uint64_t unique;
 };
 
+/* Writes the message, and returns `err`. */
+int why_fail(struct be_why *why, int err, const char *fmt, ...) PRINTF_LIKE(3, 4);
+
 struct part_view {
 	int64_t start, end; /* offsets */
 	uint64_t start_pos, end_pos;

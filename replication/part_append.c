@@ -30,8 +30,7 @@ int part_check_writer(const struct be_partition *p, struct be_why *why)
 {
 	if (!p->is_mirror)
 		return 0;
-	snprintf(why->text, sizeof(why->text), MIRROR_TEXT);
-	return -EROFS;
+	return why_fail(why, -EROFS, MIRROR_TEXT);
 }
 
 int part_check(struct be_partition *p, struct be_why *why)
@@ -43,10 +42,8 @@ int part_check_storage(struct be_partition *p, struct be_why *why)
 {
 	int r;
 
-	if (p->topic->all->is_read_only) {
-		snprintf(why->text, sizeof(why->text), READ_ONLY_TEXT);
-		return -EROFS;
-	}
+	if (p->topic->all->is_read_only)
+		return why_fail(why, -EROFS, READ_ONLY_TEXT);
 	/* A remote leader reports a rejection in its response. */
 	if (p->replica && !replica_leads(&p->replica->r))
 		return 0;
@@ -56,12 +53,9 @@ int part_check_storage(struct be_partition *p, struct be_why *why)
 	}
 	if (p->must_resume)
 		return part_check_resumed(p, why);
-	if (p->topic->min_insync_replicas > 1) {
-		snprintf(why->text, sizeof(why->text),
-			 "1 replica is in sync, but min.insync.replicas is %u",
-			 p->topic->min_insync_replicas);
-		return -EROFS;
-	}
+	if (p->topic->min_insync_replicas > 1)
+		return why_fail(why, -EROFS, "1 replica is in sync, but min.insync.replicas is %u",
+				p->topic->min_insync_replicas);
 	r = store_check_space(p->topic->all->store);
 	if (r)
 		snprintf(why->text, sizeof(why->text),
@@ -168,10 +162,9 @@ int part_check_len(const struct record *recs, uint32_t cnt, uint64_t max, struct
 		len += record_stored_len(&recs[i]);
 	if (len <= SCALED(max))
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "the batch would take %llu bytes in the log; the limit is %llu",
-		 (unsigned long long)len, (unsigned long long)SCALED(max));
-	return -EMSGSIZE;
+	return why_fail(why, -EMSGSIZE,
+			"the batch would take %llu bytes in the log; the limit is %llu",
+			(unsigned long long)len, (unsigned long long)SCALED(max));
 }
 
 int part_check_value(const struct be_topic *t, const void *value, size_t len, struct be_why *why)

@@ -211,11 +211,9 @@ static int check_key(struct part_replica *pr, const struct append_head *h, const
 	free(d.recs);
 	/* An earlier attempt may be the conflict, or may have been deleted since. Only a newest
 	 * record at the expected offset proves that there was none. */
-	if (stored->is_unknown && (r ? r == -EEXIST || r == -EDOM : !h->expected_off)) {
-		snprintf(why->text, sizeof(why->text),
-			 "the log no longer shows whether this write was already stored");
-		return -EHOSTUNREACH;
-	}
+	if (stored->is_unknown && (r ? r == -EEXIST || r == -EDOM : !h->expected_off))
+		return why_fail(why, -EHOSTUNREACH,
+				"the log no longer shows whether this write was already stored");
 	return r;
 }
 

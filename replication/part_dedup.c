@@ -252,10 +252,9 @@ static int locate_stored(struct plog *log, const struct sender *s, const struct 
 
 static int reject(const struct append_head *h, int err, const char *reason, struct be_why *why)
 {
-	snprintf(why->text, sizeof(why->text), "producer %lld, epoch %u, sequence %u: %s",
-		 (long long)sequence_client_id(h->sender, h->producer_epoch), h->producer_epoch,
-		 h->sequence, reason);
-	return err;
+	return why_fail(why, err, "producer %lld, epoch %u, sequence %u: %s",
+			(long long)sequence_client_id(h->sender, h->producer_epoch),
+			h->producer_epoch, h->sequence, reason);
 }
 
 static int check_idempotent(struct be_partition *p, const struct append_head *h,
@@ -311,11 +310,9 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 	/* The sender has given up on the missing numbers, or they were lost with an old leader. */
 	if (verdict == SEQUENCE_UNKNOWN || verdict == SEQUENCE_GAP || !h->cnt)
 		return h->sequence == h->oldest ? 0 : -ERANGE;
-	if (verdict == SEQUENCE_OVERLAP) {
-		snprintf(why->text, sizeof(why->text),
-			 "the log already contains only the first part of these records");
-		return -EHOSTUNREACH;
-	}
+	if (verdict == SEQUENCE_OVERLAP)
+		return why_fail(why, -EHOSTUNREACH,
+				"the log already contains only the first part of these records");
 	s->used_ms = MAX(s->used_ms, p->log->mtime_ms);
 	r = h->origin == APPEND_COMMIT ? -ENOENT : locate_stored(p->log, s, h, h->cnt, ret);
 	if (r != -ENOENT)
@@ -327,10 +324,10 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 					     .end = s->end };
 		return 0;
 	}
-	snprintf(why->text, sizeof(why->text),
-		 "the log contains later records from this sender, but not these: they may have "
-		 "been stored and then deleted");
-	return -EHOSTUNREACH;
+	return why_fail(
+		why, -EHOSTUNREACH,
+		"the log contains later records from this sender, but not these: they may have "
+		"been stored and then deleted");
 }
 
 struct key_search {

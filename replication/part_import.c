@@ -12,8 +12,7 @@
 
 static int reject(int err, const char *reason, struct be_why *why)
 {
-	snprintf(why->text, sizeof(why->text), "%s", reason);
-	return err;
+	return why_fail(why, err, "%s", reason);
 }
 
 /* Checks that this broker may change the log, which must end at `end`. */

@@ -28,11 +28,11 @@ static inline MUST_CHECK int topic_check_home(const struct be_topic *t, uint32_t
 	home = hash_partition(rec->key, rec->key_len, t->part_cnt);
 	if (home == partition)
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "the topic has key.index, so this key belongs in partition %u, not %u; do not "
-		 "choose a partition, and with librdkafka set partitioner=murmur2_random",
-		 home, partition);
-	return -EINVAL;
+	return why_fail(
+		why, -EINVAL,
+		"the topic has key.index, so this key belongs in partition %u, not %u; do not "
+		"choose a partition, and with librdkafka set partitioner=murmur2_random",
+		home, partition);
 }
 
 #endif

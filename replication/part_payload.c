@@ -20,15 +20,13 @@ int part_check_offset(const struct be_partition *p, int64_t expected_off, struct
 
 	if (end == expected_off)
 		return 0;
-	if (end > expected_off) {
-		snprintf(why->text, sizeof(why->text),
-			 "offset %lld is already taken: read the newer records and try again",
-			 (long long)expected_off);
-		return -EEXIST;
-	}
-	snprintf(why->text, sizeof(why->text), "offset %lld is past the end of the log (%lld)",
-		 (long long)expected_off, (long long)end);
-	return -EDOM;
+	if (end > expected_off)
+		return why_fail(
+			why, -EEXIST,
+			"offset %lld is already taken: read the newer records and try again",
+			(long long)expected_off);
+	return why_fail(why, -EDOM, "offset %lld is past the end of the log (%lld)",
+			(long long)expected_off, (long long)end);
 }
 
 int part_common_key(const struct record *recs, uint32_t cnt, struct record_key *ret,
@@ -38,9 +36,8 @@ int part_common_key(const struct record *recs, uint32_t cnt, struct record_key *
 	for (uint32_t i = 0; i < cnt; i++) {
 		if (recs->key_len != RECORD_NULL && record_has_key(&recs[i], *ret))
 			continue;
-		snprintf(why->text, sizeof(why->text),
-			 "all records of a conditional write to a key must have that key");
-		return -EINVAL;
+		return why_fail(why, -EINVAL,
+				"all records of a conditional write to a key must have that key");
 	}
 	return 0;
 }

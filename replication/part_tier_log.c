@@ -215,9 +215,8 @@ int part_check_resumed(const struct be_partition *p, struct be_why *why)
 {
 	if (!p->must_resume)
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "the partition has not been recovered from the object store yet");
-	return -EHOSTUNREACH;
+	return why_fail(why, -EHOSTUNREACH,
+			"the partition has not been recovered from the object store yet");
 }
 
 /* ---- Eviction ---- */

@@ -8,9 +8,8 @@ int produce_check_keyless(const struct be_topic *t, struct be_why *why)
 {
 	if (!t->wants_keys)
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "the topic is compacted (cleanup.policy), so every record needs a key");
-	return -EINVAL;
+	return why_fail(why, -EINVAL,
+			"the topic is compacted (cleanup.policy), so every record needs a key");
 }
 
 int batch_check_time(const struct be_topic *t, int64_t now, int64_t ts, bool is_loose,
@@ -20,21 +19,19 @@ int batch_check_time(const struct be_topic *t, int64_t now, int64_t ts, bool is_
 
 	if (ts == RECORD_NO_TIMESTAMP || t->log_append_time)
 		return 0;
-	if (unit) {
-		snprintf(why->text, sizeof(why->text),
-			 "timestamp %lld appears to be in %s: use milliseconds since 1970 (now "
-			 "%lld)",
-			 (long long)ts, unit, (long long)now);
-		return -EINVAL;
-	}
+	if (unit)
+		return why_fail(
+			why, -EINVAL,
+			"timestamp %lld appears to be in %s: use milliseconds since 1970 (now "
+			"%lld)",
+			(long long)ts, unit, (long long)now);
 	if (ts >= now ? ts - now <= t->ts_after_max_ms
 		      : (uint64_t)now - (uint64_t)ts <= (uint64_t)t->ts_before_max_ms)
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "timestamp %lld is further from the broker's clock than "
-		 "message.timestamp.before.max.ms or .after.max.ms allow",
-		 (long long)ts);
-	return -EINVAL;
+	return why_fail(why, -EINVAL,
+			"timestamp %lld is further from the broker's clock than "
+			"message.timestamp.before.max.ms or .after.max.ms allow",
+			(long long)ts);
 }
 
 int batch_check_size(const struct record *r, uint32_t max, struct be_why *why)
@@ -44,9 +41,7 @@ int batch_check_size(const struct record *r, uint32_t max, struct be_why *why)
 
 	if (value_len + key_len + r->headers_len <= max)
 		return 0;
-	snprintf(why->text, sizeof(why->text), "the record is larger than max.message.bytes (%u)",
-		 max);
-	return -EMSGSIZE;
+	return why_fail(why, -EMSGSIZE, "the record is larger than max.message.bytes (%u)", max);
 }
 
 int batch_check_value(const struct be_topic *t, const struct record *r, struct be_why *why)

@@ -21,11 +21,10 @@ static int parse(struct access_draft *d, struct word line, bool is_removal,
 	for (; !r && ops; ops &= ops - 1) {
 		rule.op = (enum acl_op)__builtin_ctz(ops);
 		/* A mistyped removal must not look like a revoked permission. */
-		if (is_removal && !acls_has(host_access(d->host), &rule)) {
-			sentence_refuse(ret_message, "there is no such rule for the operation %s",
-					acl_op_name(rule.op));
-			return -ENOENT;
-		}
+		if (is_removal && !acls_has(host_access(d->host), &rule))
+			return sentence_fail(ret_message, -ENOENT,
+					     "there is no such rule for the operation %s",
+					     acl_op_name(rule.op));
 		if (!is_removal &&
 		    (acl_check_effect(&rule, ret_message) || acl_check_intent(&rule, ret_message)))
 			return -EINVAL;

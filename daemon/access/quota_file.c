@@ -29,10 +29,8 @@ static int parse(struct access_draft *d, struct word line, bool is_removal,
 		return -EINVAL;
 	old = quotas_find(host_access(d->host), q.entity);
 	/* A mistyped removal must not look like a lifted limit. */
-	if (is_removal && (!old || (q.removed != QUOTA_ALL_KEYS && q.removed & ~old->set))) {
-		sentence_refuse(ret_message, "there is no such quota");
-		return -ENOENT;
-	}
+	if (is_removal && (!old || (q.removed != QUOTA_ALL_KEYS && q.removed & ~old->set)))
+		return sentence_fail(ret_message, -ENOENT, "there is no such quota");
 	quota_add_change(d, &q);
 	return 0;
 }

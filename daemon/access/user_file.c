@@ -90,18 +90,15 @@ static int parse(struct access_draft *d, struct word line, bool is_removal,
 
 	if (r)
 		return r;
-	if (l.password.len && d->password_cnt++ == PASSWORDS_MAX) {
-		sentence_refuse(
-			ret_message,
+	if (l.password.len && d->password_cnt++ == PASSWORDS_MAX)
+		return sentence_fail(
+			ret_message, -EMSGSIZE,
 			"one write can set at most %u passwords; write the lines one by one",
 			PASSWORDS_MAX);
-		return -EMSGSIZE;
-	}
 	if (is_removal) {
 		add_removal(d, &l);
 	} else if (!add_user(d, &l)) {
-		sentence_refuse(ret_message, "OpenSSL cannot derive the credential");
-		return -ENOMEM;
+		return sentence_fail(ret_message, -ENOMEM, "OpenSSL cannot derive the credential");
 	}
 	return 0;
 }

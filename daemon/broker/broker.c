@@ -643,9 +643,8 @@ static int check_version(const struct broker *b, char *ret_message)
 {
 	if (metadata_version(metalog_state(b->host.meta)) <= wire_newest())
 		return 0;
-	sentence_refuse(ret_message,
-			"the upgrade to a newer release is finalized: install it again");
-	return -EPROTONOSUPPORT;
+	return sentence_fail(ret_message, -EPROTONOSUPPORT,
+			     "the upgrade to a newer release is finalized: install it again");
 }
 
 int broker_start(struct broker *b, const struct broker_options *options, struct disk *disk,

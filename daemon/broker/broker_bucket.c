@@ -79,10 +79,8 @@ int broker_bucket_open(struct broker *b, char *sentence)
 	if (!*settings.url)
 		return 0;
 	r = bucket_open(&settings, &b->host.bucket);
-	if (r) {
-		sentence_refuse(sentence, "cannot open %s", settings.url);
-		return r;
-	}
+	if (r)
+		return sentence_fail(sentence, r, "cannot open %s", settings.url);
 	/* A listing works with read-only credentials. Its first page is enough. */
 	b->bucket_check = (struct bucket_req){
 		.op = BUCKET_LIST, .key = TIER_SNAPSHOT_PREFIX, .is_probe = true, .done = on_checked

@@ -200,11 +200,11 @@ static int check_memory(struct broker *b, uint64_t added, char ret_message[SENTE
 		bytes += t->partition_cnt * partition_bytes(b, md, t);
 	if (bytes <= max)
 		return 0;
-	sentence_refuse(ret_message,
-			"all partitions together would take %llu MiB of memory, and the limit is "
-			"%llu MiB; delete topics, or give the brokers more memory",
-			(unsigned long long)(bytes / MIB), (unsigned long long)(max / MIB));
-	return -ENOSPC;
+	return sentence_fail(
+		ret_message, -ENOSPC,
+		"all partitions together would take %llu MiB of memory, and the limit is "
+		"%llu MiB; delete topics, or give the brokers more memory",
+		(unsigned long long)(bytes / MIB), (unsigned long long)(max / MIB));
 }
 
 static int64_t time_of(const struct broker *b, const struct metadata_cmd *cmd)
@@ -221,16 +221,13 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 {
 	const struct metadata *md = metalog_state(b->host.meta);
 
-	if (b->follower) {
-		sentence_refuse(ret_message, READ_ONLY_TEXT);
-		return -EROFS;
-	}
+	if (b->follower)
+		return sentence_fail(ret_message, -EROFS, READ_ONLY_TEXT);
 	if ((cmd->kind == METADATA_DELETE || cmd->kind == METADATA_TRASH) &&
-	    !b->host.config.deletes_topics) {
-		sentence_refuse(ret_message, "topic deletion is disabled by the broker setting "
-					     "delete.topic.enable=false");
-		return -EPERM;
-	}
+	    !b->host.config.deletes_topics)
+		return sentence_fail(ret_message, -EPERM,
+				     "topic deletion is disabled by the broker setting "
+				     "delete.topic.enable=false");
 	cmd->time_ms = time_of(b, cmd);
 	if (!metadata_is_audited(md, cmd))
 		cmd->actor = (struct metadata_actor){ 0 };
@@ -245,10 +242,10 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 	if (cmd->kind == METADATA_VERSION ||
 	    MAX(wire_since(cmd->kind), metadata_settings_since(cmd)) <= metadata_version(md))
 		return 0;
-	sentence_refuse(ret_message,
-			"this requires a finalized upgrade: upgrade every broker and client-only "
-			"mount, and write finalize to cluster/control");
-	return -EOPNOTSUPP;
+	return sentence_fail(
+		ret_message, -EOPNOTSUPP,
+		"this requires a finalized upgrade: upgrade every broker and client-only "
+		"mount, and write finalize to cluster/control");
 }
 
 int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
@@ -280,8 +277,7 @@ int broker_rehearse(struct broker *b, struct metadata *copy, struct metadata_cmd
 
 	if (!r)
 		r = metadata_rehearse(copy, cmd, message);
-	snprintf(why->text, sizeof(why->text), "%s", message);
-	return r;
+	return why_fail(why, r, "%s", message);
 }
 
 int broker_check(struct broker *b, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])

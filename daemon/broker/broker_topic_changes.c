@@ -18,11 +18,9 @@ int broker_topic_create_with(struct broker *b, const char *name, const struct be
 				    .mode = (uint16_t)mode };
 	int r;
 
-	if (strlen(name) > TOPIC_NAME_MAX) {
-		snprintf(why->text, sizeof(why->text),
-			 "a topic name must be at most %d characters long", TOPIC_NAME_MAX);
-		return -ENAMETOOLONG;
-	}
+	if (strlen(name) > TOPIC_NAME_MAX)
+		return why_fail(why, -ENAMETOOLONG,
+				"a topic name must be at most %d characters long", TOPIC_NAME_MAX);
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
 	if (setting)
 		cmd.changes[cmd.change_cnt++] = *setting;
@@ -38,9 +36,7 @@ int be_topic_create(struct host *host, const char *name, const struct be_caller 
 
 static int refuse_internal(struct be_why *why)
 {
-	snprintf(why->text, sizeof(why->text),
-		 "this topic is internal; only the broker can change it");
-	return -EPERM;
+	return why_fail(why, -EPERM, "this topic is internal; only the broker can change it");
 }
 
 int be_topic_delete(struct host *host, struct be_topic *t, const struct be_caller *c,
@@ -79,10 +75,8 @@ int be_topic_config(struct host *host, struct be_topic *t, const struct be_calle
 		return refuse_internal(why);
 	r = topic_config_parse(text, len, &b->topic_defaults, cmd.changes, &cmd.change_cnt,
 			       sentence);
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "%s", sentence);
 	for (unsigned i = 0; !r && i < cmd.change_cnt; i++)
 		r = host_check_caller(host, c, ACL_OBJECT(ACL_TOPIC, t),
 				      topic_change_op(&cmd.changes[i], t->part_cnt), MAY_OWN, why);

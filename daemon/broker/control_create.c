@@ -71,10 +71,8 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 			*c = '\n';
 	r = topic_config_parse(rest, strlen(rest), &b->topic_defaults, cmd.changes, &cmd.change_cnt,
 			       message);
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s", message);
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "%s", message);
 	take_partitions(&cmd);
 	r = host_check_schema(&b->host, caller, &cmd, why)
 		    ?: disk_random(b->host.disk, cmd.topic_id, 16);
@@ -91,10 +89,8 @@ int control_create(struct broker *b, const struct be_caller *caller, const char 
 		text++;
 	while (len && strchr(whitespace, text[len - 1]))
 		len--;
-	if (memchr(text, '\n', len) || memchr(text, 0, len)) {
-		snprintf(why->text, sizeof(why->text), "create must be the only line in its write");
-		return -EINVAL;
-	}
+	if (memchr(text, '\n', len) || memchr(text, 0, len))
+		return why_fail(why, -EINVAL, "create must be the only line in its write");
 	line = strndup(text, len);
 	if (!line)
 		return -ENOMEM;

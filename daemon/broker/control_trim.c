@@ -23,8 +23,7 @@ static int start_deleting(struct pending_trim *t, struct be_why *why)
 	for (unsigned i = 0; i < t->cnt; i++) {
 		if (!t->v[i].part->topic->deleted)
 			continue;
-		snprintf(why->text, sizeof(why->text), "the topic no longer exists");
-		return -ENOENT;
+		return why_fail(why, -ENOENT, "the topic no longer exists");
 	}
 	return tiering_trim(t->b->host.tiering, t->v, t->cnt, t->token, why);
 }

@@ -29,8 +29,7 @@ static void add_change(const struct link *l, const struct mirror_row *row, struc
 
 static int reject(struct be_why *why, int err, const char *text)
 {
-	snprintf(why->text, sizeof(why->text), "%s", text);
-	return err;
+	return why_fail(why, err, "%s", text);
 }
 
 /* Applies requests in the order in which they were sent, also by different stewards. */

@@ -217,11 +217,11 @@ int mirrors_check_name(struct mirrors *all, const char *name, struct be_why *why
 		clear_settings(&l);
 		if (!matches || !has_mirrors(mirrors_metadata(all), ml))
 			continue;
-		snprintf(why->text, sizeof(why->text),
-			 "topic %.150s is not created automatically, because link %.100s mirrors "
-			 "topics of that name",
-			 name, ml->name);
-		return -EROFS;
+		return why_fail(
+			why, -EROFS,
+			"topic %.150s is not created automatically, because link %.100s mirrors "
+			"topics of that name",
+			name, ml->name);
 	}
 	return 0;
 }

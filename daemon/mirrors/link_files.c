@@ -30,8 +30,7 @@ bool be_link_at(struct host *host, uint32_t idx, struct be_link *ret)
 
 static int reject_removed(struct be_why *why)
 {
-	snprintf(why->text, sizeof(why->text), "the link no longer exists");
-	return -ESTALE;
+	return why_fail(why, -ESTALE, "the link no longer exists");
 }
 
 int be_link_create(struct host *host, const char *name, const struct be_caller *c,
@@ -40,11 +39,9 @@ int be_link_create(struct host *host, const char *name, const struct be_caller *
 	const struct link_change change = { .action = LINK_CREATE };
 	struct metadata_link ml = { 0 };
 
-	if (strlen(name) > TOPIC_NAME_MAX) {
-		snprintf(why->text, sizeof(why->text), "a link name is limited to %d characters",
-			 TOPIC_NAME_MAX);
-		return -ENAMETOOLONG;
-	}
+	if (strlen(name) > TOPIC_NAME_MAX)
+		return why_fail(why, -ENAMETOOLONG, "a link name is limited to %d characters",
+				TOPIC_NAME_MAX);
 	snprintf(ml.name, sizeof(ml.name), "%s", name);
 	return link_propose(host, &ml, &change, c, token, why);
 }
@@ -107,12 +104,12 @@ static int check_paths(const struct host *host, const struct be_caller *c, struc
 			     ? !word_compare(s->text[i], old->text[i])
 			     : s->num[i] == old->num[i]))
 			continue;
-		sentence_refuse(ret_message,
-				"only root and the broker's user can set %s%s, and not through a "
-				"gateway without logins",
-				link_setting_table[i].name,
-				is_path ? "" : " while the link has a file with credentials");
-		return -EACCES;
+		return sentence_fail(
+			ret_message, -EACCES,
+			"only root and the broker's user can set %s%s, and not through a "
+			"gateway without logins",
+			link_setting_table[i].name,
+			is_path ? "" : " while the link has a file with credentials");
 	}
 	return 0;
 }

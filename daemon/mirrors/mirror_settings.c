@@ -220,12 +220,10 @@ int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, 
 
 		if (!word_is(row.name, name))
 			continue;
-		if (row.error) {
-			sentence_refuse(ret_message, "cannot read the settings of topic %s: %.*s",
-					name, (int)MIN(row.text.len, (size_t)SENTENCE_MAX),
-					row.text.text);
-			return -EACCES;
-		}
+		if (row.error)
+			return sentence_fail(
+				ret_message, -EACCES, "cannot read the settings of topic %s: %.*s",
+				name, (int)MIN(row.text.len, (size_t)SENTENCE_MAX), row.text.text);
 		is_found = true;
 		i = find_setting(&row);
 		inherits_age |= i == TOPIC_RETENTION_MS && !row.num[0];

@@ -81,8 +81,7 @@ static int send_requests(struct run *r, struct registry_batch *b)
 		return run_fail(r, -ETIMEDOUT, BUSY_TEXT " for longer than promote.timeout.ms");
 	if (strcmp(failure, BUSY_TEXT) != 0)
 		link_tell(r->link, -ETIMEDOUT, BUSY_TEXT);
-	sentence_refuse(failure, BUSY_TEXT);
-	return -EINPROGRESS;
+	return sentence_fail(failure, -EINPROGRESS, BUSY_TEXT);
 }
 
 int registry_batch_step(struct run *r, struct registry_batch *b)
@@ -133,8 +132,7 @@ bool registry_subject_of(struct word name, char ret[TOPIC_NAME_MAX + 1])
 
 static int reject(char ret_message[SENTENCE_MAX], const char *why)
 {
-	sentence_refuse(ret_message, "the response of schema.registry.url %s", why);
-	return -EPROTO;
+	return sentence_fail(ret_message, -EPROTO, "the response of schema.registry.url %s", why);
 }
 
 int registry_parse(const struct mirror_row *row, enum json_type type, struct json_tree *ret,
@@ -142,16 +140,14 @@ int registry_parse(const struct mirror_row *row, enum json_type type, struct jso
 {
 	int shown = (int)MIN(row->text.len, (size_t)160), r;
 
-	if (row->error || row->num[0] != HTTP_OK) {
-		sentence_refuse(ret_message,
-				"schema.registry.url responds with status %lld%s: %.*s",
-				(long long)row->num[0],
-				row->num[0] == 401 || row->num[0] == 403
-					? " (see schema.registry.user.info.file)"
-					: "",
-				shown, row->text.text);
-		return -EPROTO;
-	}
+	if (row->error || row->num[0] != HTTP_OK)
+		return sentence_fail(ret_message, -EPROTO,
+				     "schema.registry.url responds with status %lld%s: %.*s",
+				     (long long)row->num[0],
+				     row->num[0] == 401 || row->num[0] == 403
+					     ? " (see schema.registry.user.info.file)"
+					     : "",
+				     shown, row->text.text);
 	r = json_tree_parse(ret, row->text.text, row->text.len, ret_message);
 	if (r == -ENOMEM)
 		return r;

@@ -135,8 +135,7 @@ int run_fail(struct run *r, int err, const char *fmt, ...)
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	sentence_refuse(r->message, "%s", text);
-	return err;
+	return sentence_fail(r->message, err, "%s", text);
 }
 
 void run_begin_peer(struct run *r, enum peer_op op)

@@ -82,11 +82,11 @@ int reach_new(const struct metadata *md, const uint8_t *references, size_t len, 
 		return 0;
 	}
 	free(reach);
-	sentence_refuse(ret_message,
-			"the direct and indirect references of a schema are limited to %u schemas "
-			"and %u bytes",
-			SCHEMA_REACH_MAX, SCHEMA_REACH_BYTES_MAX);
-	return -EBADMSG;
+	return sentence_fail(
+		ret_message, -EBADMSG,
+		"the direct and indirect references of a schema are limited to %u schemas "
+		"and %u bytes",
+		SCHEMA_REACH_MAX, SCHEMA_REACH_BYTES_MAX);
 }
 
 /* Finds a reference in the rest of the list that has not been listed. */

@@ -81,18 +81,15 @@ int schemas_check(struct schemas *s, const struct be_topic *t, const void *value
 	size_t head = is_packed ? SCHEMA_PACK_LEN : 0;
 	int r;
 
-	if (!subject) {
-		snprintf(why->text, sizeof(why->text),
-			 "schemas/%s does not exist; create it, or change the topic's schema "
-			 "setting",
-			 t->schema);
-		return -EBADMSG;
-	}
-	if (!m) {
-		snprintf(why->text, sizeof(why->text), "schemas/%s has no version with id %u",
-			 t->schema, id);
-		return -EBADMSG;
-	}
+	if (!subject)
+		return why_fail(
+			why, -EBADMSG,
+			"schemas/%s does not exist; create it, or change the topic's schema "
+			"setting",
+			t->schema);
+	if (!m)
+		return why_fail(why, -EBADMSG, "schemas/%s has no version with id %u", t->schema,
+				id);
 	r = schemas_compiled(s, m, &schema, message);
 	if (!r)
 		r = schema_check(schema, (const char *)value + head, len - head, is_packed,

@@ -88,11 +88,11 @@ static int check_removable(const struct metadata *md, const struct metadata_subj
 	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++) {
 		if (!t->own.schema || strcmp(t->own.schema, s->name) != 0)
 			continue;
-		sentence_refuse(message,
-				"topic %s has schema=%s in its config: write compatibility= here "
-				"instead",
-				t->trash.key ? t->trash.key + 1 : t->name, s->name);
-		return -EBUSY;
+		return sentence_fail(
+			message, -EBUSY,
+			"topic %s has schema=%s in its config: write compatibility= here "
+			"instead",
+			t->trash.key ? t->trash.key + 1 : t->name, s->name);
 	}
 	return metadata_check_writable(md, s, message);
 }

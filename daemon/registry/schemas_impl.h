@@ -30,8 +30,7 @@ static inline enum schema_compatibility schemas_compatibility(const struct metad
 
 static inline int schemas_reject(struct be_why *why, int err, const char *message)
 {
-	snprintf(why->text, sizeof(why->text), "%s", message);
-	return err;
+	return why_fail(why, err, "%s", message);
 }
 
 #endif

@@ -76,8 +76,7 @@ static int check_access(struct draft *d, const struct metadata_subject *s, unsig
 	if (!host_check(d->host, &d->who, ACL_OBJECT(ACL_SUBJECT, s),
 			want == MAY_READ ? ACL_READ : ACL_WRITE, want | MAY_SEARCH, &why))
 		return 0;
-	sentence_refuse(d->message, "%s", why.text);
-	return -EACCES;
+	return sentence_fail(d->message, -EACCES, "%s", why.text);
 }
 
 /* ---- References ---- */
@@ -207,9 +206,8 @@ static int encode_contract(struct draft *d, struct metadata_cmd *cmd)
 	cmd->contract_len = (uint32_t)d->encoded_contract.len;
 	if (d->encoded_contract.len <= SCHEMA_CONTRACT_MAX)
 		return buf_err(&d->encoded_contract);
-	sentence_refuse(d->message, "metadata and ruleSet are limited to %u bytes",
-			SCHEMA_CONTRACT_MAX);
-	return -EMSGSIZE;
+	return sentence_fail(d->message, -EMSGSIZE, "metadata and ruleSet are limited to %u bytes",
+			     SCHEMA_CONTRACT_MAX);
 }
 
 static bool has_contract(const struct draft *d, const struct metadata_schema *m)
@@ -307,10 +305,10 @@ static int check_one(struct draft *d, const struct metadata_schema *m, struct sc
 		left->steps -= MIN(left->steps, (cache->work - work) * STEPS_PER_BYTE);
 	if (left->steps)
 		return schema_may_follow(d->schema, old, m->version, level, left, d->message);
-	sentence_refuse(d->message,
-			"the earlier versions and their references are too large to compare: use a "
-			"compatibility level that is not transitive");
-	return -EPERM;
+	return sentence_fail(
+		d->message, -EPERM,
+		"the earlier versions and their references are too large to compare: use a "
+		"compatibility level that is not transitive");
 }
 
 /* Checks against the latest version, or against all versions at a transitive level. */
@@ -337,10 +335,8 @@ static int check(struct draft *d)
 
 	if (r)
 		return r;
-	if (version && (!m || m->version != version)) {
-		sentence_refuse(d->message, "this version no longer exists");
-		return -ENOENT;
-	}
+	if (version && (!m || m->version != version))
+		return sentence_fail(d->message, -ENOENT, "this version no longer exists");
 	if (m && d->format == SCHEMA_ANY)
 		d->format = (enum schema_format)m->format;
 	r = parse_contract(d) ?: add_references(d);
@@ -578,8 +574,7 @@ static int reconcile(struct draft *d, const struct metadata_schema *m, struct co
 	d->match = MATCH_EXACT;
 	if (has_contract(d, m))
 		return 0;
-	sentence_refuse(d->message, "ID %u has other metadata or rules here", m->id);
-	return -EEXIST;
+	return sentence_fail(d->message, -EEXIST, "ID %u has other metadata or rules here", m->id);
 }
 
 int be_schema_reconcile(struct host *host, const struct be_schema_text *sent, const void *stored,

@@ -90,24 +90,21 @@ static int restore_entry(struct host *host, const struct trash_entry *e, const c
 
 	if (!*name || !strcmp(name, name_of(e)))
 		name = e->on.name;
-	if (strlen(name) > TOPIC_NAME_MAX) {
-		sentence_refuse(why->text, "a name must be at most %d bytes long", TOPIC_NAME_MAX);
-		return -ENAMETOOLONG;
-	}
+	if (strlen(name) > TOPIC_NAME_MAX)
+		return sentence_fail(why->text, -ENAMETOOLONG,
+				     "a name must be at most %d bytes long", TOPIC_NAME_MAX);
 	/* Another name may have more allow rules. */
 	if (check_delete(host, e, c, why) ||
 	    host_check_caller(host, c, ACL_NEW(e->on.type, name), ACL_CREATE, 0, why) ||
 	    (strcmp(name, e->on.name) != 0 &&
 	     host_check_caller(host, c, &e->on, ACL_READ, MAY_READ, why)))
 		return -EACCES;
-	if (acls_find_lost_denial(host_access(host), &e->on, name, &lost)) {
-		sentence_refuse(why->text,
-				"the restore would escape a deny rule; first add this to "
-				"cluster/acls: deny %s %s %s %s",
-				lost.principal, acl_op_name(lost.op), acl_resource_name(lost.type),
-				name);
-		return -EACCES;
-	}
+	if (acls_find_lost_denial(host_access(host), &e->on, name, &lost))
+		return sentence_fail(why->text, -EACCES,
+				     "the restore would escape a deny rule; first add this to "
+				     "cluster/acls: deny %s %s %s %s",
+				     lost.principal, acl_op_name(lost.op),
+				     acl_resource_name(lost.type), name);
 	return propose(host, e, c, name, token, why);
 }
 

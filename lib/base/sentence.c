@@ -7,14 +7,11 @@
 #include <stdio.h>
 #include <string.h>
 
-int sentence_refuse(char ret_sentence[SENTENCE_MAX], const char *fmt, ...)
+PRINTF_LIKE(2, 0) static void format(char ret_sentence[SENTENCE_MAX], const char *fmt, va_list ap)
 {
 	uint8_t *c = (uint8_t *)ret_sentence;
-	va_list ap;
 
-	va_start(ap, fmt);
 	vsnprintf(ret_sentence, SENTENCE_MAX, fmt, ap);
-	va_end(ap);
 	while (*c) {
 		size_t len = utf8_char_len(c, strlen((char *)c));
 
@@ -24,5 +21,24 @@ int sentence_refuse(char ret_sentence[SENTENCE_MAX], const char *fmt, ...)
 		else
 			c += len;
 	}
+}
+
+int sentence_refuse(char ret_sentence[SENTENCE_MAX], const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	format(ret_sentence, fmt, ap);
+	va_end(ap);
 	return -EINVAL;
+}
+
+int sentence_fail(char ret_sentence[SENTENCE_MAX], int err, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	format(ret_sentence, fmt, ap);
+	va_end(ap);
+	return err;
 }

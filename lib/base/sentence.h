@@ -14,5 +14,7 @@
  * so that a parser can say `return sentence_refuse(...)`.
  */
 int sentence_refuse(char ret_sentence[SENTENCE_MAX], const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* The same, but it returns `err`. */
+int sentence_fail(char ret_sentence[SENTENCE_MAX], int err, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
 #endif

@@ -106,11 +106,11 @@ static int check_space(const struct metadata *md, const struct metadata_cmd *cmd
 	if (md->audit.outbox.weight < AUDIT_OUTBOX_WEIGHT_MAX << is_admin ||
 	    !metadata_is_audited(md, cmd) || is_repair(md, cmd))
 		return 0;
-	sentence_refuse(ret_message,
-			"the change cannot be audited: %u records are waiting for the topic %s, "
-			"which must be online and have enough in-sync replicas",
-			md->audit.outbox.cnt, t ? t->name : AUDIT_TOPIC);
-	return -ENOSPC;
+	return sentence_fail(
+		ret_message, -ENOSPC,
+		"the change cannot be audited: %u records are waiting for the topic %s, "
+		"which must be online and have enough in-sync replicas",
+		md->audit.outbox.cnt, t ? t->name : AUDIT_TOPIC);
 }
 
 /* Whether the writer of the audit topic can work with the setting. */
@@ -134,17 +134,16 @@ static bool is_harmless(const struct topic_change *c)
 
 static int check_topic_change(const struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
 {
-	if (cmd->kind != METADATA_CONFIG) {
-		sentence_refuse(ret_message, "the audit topic cannot be deleted, and its owner and "
-					     "mode are fixed; grant access with an ACL");
-		return -EPERM;
-	}
+	if (cmd->kind != METADATA_CONFIG)
+		return sentence_fail(ret_message, -EPERM,
+				     "the audit topic cannot be deleted, and its owner and "
+				     "mode are fixed; grant access with an ACL");
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
 		if (is_harmless(&cmd->changes[i]))
 			continue;
-		sentence_refuse(ret_message, "%s cannot be changed for the audit topic",
-				topic_settings[cmd->changes[i].setting].name);
-		return -EPERM;
+		return sentence_fail(ret_message, -EPERM,
+				     "%s cannot be changed for the audit topic",
+				     topic_settings[cmd->changes[i].setting].name);
 	}
 	return 0;
 }
@@ -155,20 +154,18 @@ static int check_action(const struct metadata *md, const struct audit_change *ch
 	const struct audit_outbox *o = &md->audit.outbox;
 	struct audit_deletion d;
 
-	if (change->action == AUDIT_DENY) {
-		sentence_refuse(ret_message, "the certificate of this client-only mount does not "
-					     "permit the change, or the controller has "
-					     "delete.topic.enable=false");
-		return -EACCES;
-	}
+	if (change->action == AUDIT_DENY)
+		return sentence_fail(ret_message, -EACCES,
+				     "the certificate of this client-only mount does not "
+				     "permit the change, or the controller has "
+				     "delete.topic.enable=false");
 	if (change->action == AUDIT_TRIM && change->end_seq > audit_outbox_seq(o, o->cnt))
 		return sentence_refuse(ret_message, "there is no such audit record");
 	for (unsigned i = 0; i < change->deletion_cnt; i++) {
 		audit_get_deletion(change, i, &d);
 		if (metadata_catalog_topic(md, d.topic_id))
 			continue;
-		sentence_refuse(ret_message, "the topic no longer exists");
-		return -ENOENT;
+		return sentence_fail(ret_message, -ENOENT, "the topic no longer exists");
 	}
 	return 0;
 }

@@ -22,8 +22,7 @@ int metadata_check_balance(const struct metadata *md, const struct metadata_cmd 
 
 	if (!is_of_run || (md->balance.run && md->balance.run == cmd->run))
 		return 0;
-	sentence_refuse(ret_sentence, "the rebalance was canceled or restarted");
-	return -ESTALE;
+	return sentence_fail(ret_sentence, -ESTALE, "the rebalance was canceled or restarted");
 }
 
 void metadata_move_balance(struct metadata *md, const struct metadata_cmd *cmd,

@@ -53,11 +53,10 @@ static int check_broker(const struct metadata *md, const struct metadata_cmd *cm
 		return sentence_refuse(ret_sentence, "a broker in a cluster requires a node ID");
 	if (metadata_is_zero(cmd->directory_id))
 		return sentence_refuse(ret_sentence, "a broker requires a directory id");
-	if (same_node && same_node->duty == DUTY_REMOVED) {
-		sentence_refuse(ret_sentence,
-				"broker %u was removed from the cluster: add it first", cmd->node);
-		return -EPERM;
-	}
+	if (same_node && same_node->duty == DUTY_REMOVED)
+		return sentence_fail(ret_sentence, -EPERM,
+				     "broker %u was removed from the cluster: add it first",
+				     cmd->node);
 	for (uint32_t i = 0; i < md->broker_cnt; i++) {
 		const struct metadata_broker *b = &md->brokers[i];
 
@@ -69,23 +68,20 @@ static int check_broker(const struct metadata *md, const struct metadata_cmd *cm
 					       b->node, cmd->node);
 		if (cmd->incarnation >= b->incarnation)
 			continue;
-		sentence_refuse(ret_sentence, "node %u has restarted in the meantime", cmd->node);
-		return -ESTALE;
+		return sentence_fail(ret_sentence, -ESTALE, "node %u has restarted in the meantime",
+				     cmd->node);
 	}
 	/* What is said of a registration must never be taken for another one. */
 	if (md->is_cluster && same_node && cmd->incarnation <= same_node->incarnation &&
-	    memcmp(same_node->directory_id, cmd->directory_id, 16) != 0) {
-		sentence_refuse(
-			ret_sentence,
+	    memcmp(same_node->directory_id, cmd->directory_id, 16) != 0)
+		return sentence_fail(
+			ret_sentence, -ESTALE,
 			"node %u used a different data directory up to its registration %llu",
 			cmd->node, (unsigned long long)same_node->incarnation);
-		return -ESTALE;
-	}
-	if (!same_node && md->broker_cnt == METADATA_BROKER_MAX) {
-		sentence_refuse(ret_sentence, "the cluster has reached the limit of %d brokers",
-				METADATA_BROKER_MAX);
-		return -ENOSPC;
-	}
+	if (!same_node && md->broker_cnt == METADATA_BROKER_MAX)
+		return sentence_fail(ret_sentence, -ENOSPC,
+				     "the cluster has reached the limit of %d brokers",
+				     METADATA_BROKER_MAX);
 	return 0;
 }
 
@@ -100,32 +96,24 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 
 	if (err)
 		return err;
-	if (is_internal && cmd->kind != METADATA_CREATE_INTERNAL) {
-		sentence_refuse(ret_sentence, "\"%s\" is reserved for the broker", cmd->name);
-		return -EPERM;
-	}
+	if (is_internal && cmd->kind != METADATA_CREATE_INTERNAL)
+		return sentence_fail(ret_sentence, -EPERM, "\"%s\" is reserved for the broker",
+				     cmd->name);
 	if (!is_internal && cmd->kind == METADATA_CREATE_INTERNAL)
 		return sentence_refuse(ret_sentence, "\"%s\" is not an internal topic", cmd->name);
-	if (role != ROLE_NONE && *metadata_role_topic(md, role)) {
-		sentence_refuse(ret_sentence, "topic %s exists", metadata_role_topic(md, role));
-		return -EEXIST;
-	}
+	if (role != ROLE_NONE && *metadata_role_topic(md, role))
+		return sentence_fail(ret_sentence, -EEXIST, "topic %s exists",
+				     metadata_role_topic(md, role));
 	clash = metadata_displaced(md, cmd) ? NULL : metadata_clash(md, cmd->name);
-	if (clash && !strcmp(clash->name, cmd->name)) {
-		sentence_refuse(ret_sentence, "topic %s exists", cmd->name);
-		return -EEXIST;
-	}
-	if (clash) {
-		sentence_refuse(
-			ret_sentence,
+	if (clash && !strcmp(clash->name, cmd->name))
+		return sentence_fail(ret_sentence, -EEXIST, "topic %s exists", cmd->name);
+	if (clash)
+		return sentence_fail(
+			ret_sentence, -EEXIST,
 			"topic %s exists, and names must not differ only in \".\" and \"_\"",
 			clash->name);
-		return -EEXIST;
-	}
-	if (metadata_is_zero(cmd->topic_id) || metadata_topic(md, cmd->topic_id)) {
-		sentence_refuse(ret_sentence, "the topic id is in use");
-		return -EEXIST;
-	}
+	if (metadata_is_zero(cmd->topic_id) || metadata_topic(md, cmd->topic_id))
+		return sentence_fail(ret_sentence, -EEXIST, "the topic id is in use");
 	if (!cmd->partition_cnt || cmd->partition_cnt > PARTITION_CNT_MAX || cmd->mode > 07777)
 		return sentence_refuse(ret_sentence, "a topic must have 1 to %u partitions",
 				       PARTITION_CNT_MAX);
@@ -207,11 +195,10 @@ static int check_changes(const struct metadata *md, uint32_t partition_cnt,
 			partition_cnt = (uint32_t)c->num;
 			continue;
 		}
-		sentence_refuse(ret_sentence,
-				"num.partitions cannot be reduced: it is %u, and %s%lld",
-				partition_cnt, c->reset ? "the default is " : "the new value is ",
-				(long long)c->num);
-		return -EPERM;
+		return sentence_fail(
+			ret_sentence, -EPERM,
+			"num.partitions cannot be reduced: it is %u, and %s%lld", partition_cnt,
+			c->reset ? "the default is " : "the new value is ", (long long)c->num);
 	}
 	if (check_key_index(metadata_topic(md, cmd->topic_id), cmd, partition_cnt, ret_sentence) ||
 	    metadata_check_tier_settings(metadata_topic(md, cmd->topic_id), cmd, ret_sentence))
@@ -252,19 +239,14 @@ static int check_topic(const struct metadata *md, const struct metadata_cmd *cmd
 {
 	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
 
-	if (!t || t->trash.key) {
-		sentence_refuse(ret_sentence, "the topic no longer exists");
-		return -ENOENT;
-	}
-	if (t->is_internal && !adds_shards(md, t, cmd)) {
-		sentence_refuse(ret_sentence, "topic %s is internal and cannot be changed",
-				t->name);
-		return -EPERM;
-	}
-	if (cmd->kind == METADATA_CONFIG && cmd->basis && cmd->basis != metadata_basis(t)) {
-		sentence_refuse(ret_sentence, "topic %s has changed in the meantime", t->name);
-		return -EAGAIN;
-	}
+	if (!t || t->trash.key)
+		return sentence_fail(ret_sentence, -ENOENT, "the topic no longer exists");
+	if (t->is_internal && !adds_shards(md, t, cmd))
+		return sentence_fail(ret_sentence, -EPERM,
+				     "topic %s is internal and cannot be changed", t->name);
+	if (cmd->kind == METADATA_CONFIG && cmd->basis && cmd->basis != metadata_basis(t))
+		return sentence_fail(ret_sentence, -EAGAIN, "topic %s has changed in the meantime",
+				     t->name);
 	if (cmd->kind == METADATA_CONFIG)
 		return check_changes(md, t->partition_cnt, cmd, ret_sentence);
 	return cmd->kind == METADATA_PERMS ? metadata_check_perms(cmd, ret_sentence) : 0;
@@ -293,14 +275,10 @@ static int check_group_create(const struct metadata *md, const struct metadata_c
 
 	if (err)
 		return err;
-	if (metadata_find_group(md, cmd->name)) {
-		sentence_refuse(ret_sentence, "group %s exists", cmd->name);
-		return -EEXIST;
-	}
-	if (metadata_is_zero(cmd->group_id) || metadata_group(md, cmd->group_id)) {
-		sentence_refuse(ret_sentence, "the group id is in use");
-		return -EEXIST;
-	}
+	if (metadata_find_group(md, cmd->name))
+		return sentence_fail(ret_sentence, -EEXIST, "group %s exists", cmd->name);
+	if (metadata_is_zero(cmd->group_id) || metadata_group(md, cmd->group_id))
+		return sentence_fail(ret_sentence, -EEXIST, "the group id is in use");
 	if (cmd->mode > 07777)
 		return sentence_refuse(ret_sentence, "mode %o is out of range",
 				       (unsigned)cmd->mode);
@@ -313,10 +291,8 @@ static int check_group(const struct metadata *md, const struct metadata_cmd *cmd
 {
 	const struct metadata_group *g = metadata_group(md, cmd->group_id);
 
-	if (!g || g->trash.key) {
-		sentence_refuse(ret_sentence, "the group no longer exists");
-		return -ENOENT;
-	}
+	if (!g || g->trash.key)
+		return sentence_fail(ret_sentence, -ENOENT, "the group no longer exists");
 	if (cmd->kind == METADATA_GROUP_PERMS)
 		return metadata_check_perms(cmd, ret_sentence)
 			       ?: metadata_check_group_owner(md, g, cmd, ret_sentence);
@@ -339,10 +315,9 @@ static int check_down(const struct metadata *md, const struct metadata_cmd *cmd,
 
 	if (b && b->incarnation == cmd->incarnation)
 		return 0;
-	sentence_refuse(ret_sentence,
-			b ? "node %u has restarted in the meantime" : "there is no node %u",
-			cmd->node);
-	return -ESTALE;
+	return sentence_fail(ret_sentence, -ESTALE,
+			     b ? "node %u has restarted in the meantime" : "there is no node %u",
+			     cmd->node);
 }
 
 static int check_lead(const struct metadata *md, const struct metadata_cmd *cmd,
@@ -351,17 +326,13 @@ static int check_lead(const struct metadata *md, const struct metadata_cmd *cmd,
 	const struct metadata_topic *t = metadata_topic(md, cmd->topic_id);
 	const struct metadata_partition *p;
 
-	if (!t || cmd->partition >= t->partition_cnt) {
-		sentence_refuse(ret_sentence, "the partition no longer exists");
-		return -ENOENT;
-	}
+	if (!t || cmd->partition >= t->partition_cnt)
+		return sentence_fail(ret_sentence, -ENOENT, "the partition no longer exists");
 	p = &t->partitions[cmd->partition];
-	if (p->version != cmd->version) {
-		sentence_refuse(ret_sentence,
-				"partition %u of topic %s has changed in the meantime",
-				cmd->partition, t->name);
-		return -ESTALE;
-	}
+	if (p->version != cmd->version)
+		return sentence_fail(ret_sentence, -ESTALE,
+				     "partition %u of topic %s has changed in the meantime",
+				     cmd->partition, t->name);
 	if (metadata_electable(md, p) & metadata_replica(p, cmd->node))
 		return 0;
 	if (cmd->kind == METADATA_ELECT && !p->leader && metadata_replica(p, cmd->node) &&
@@ -390,14 +361,12 @@ static int check_version(const struct metadata *md, const struct node_version *v
 		if (b->duty > DUTY_DRAINS ||
 		    (known && known->incarnation == b->incarnation && known->version >= v->version))
 			continue;
-		sentence_refuse(ret_message, UPGRADE_BROKER_TEXT, b->node);
-		return -EBUSY;
+		return sentence_fail(ret_message, -EBUSY, UPGRADE_BROKER_TEXT, b->node);
 	}
 	for (uint32_t i = 0; i < u->node_cnt; i++) {
 		if (u->nodes[i].incarnation || u->nodes[i].version >= v->version)
 			continue;
-		sentence_refuse(ret_message, UPGRADE_MOUNT_TEXT);
-		return -EBUSY;
+		return sentence_fail(ret_message, -EBUSY, UPGRADE_MOUNT_TEXT);
 	}
 	return 0;
 }

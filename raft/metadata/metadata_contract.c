@@ -74,9 +74,8 @@ int metadata_check_amend(const struct metadata *md, const struct metadata_cmd *c
 	}
 	if (err || compared)
 		return err ?: check_unique(md, compared, cmd, ret_message);
-	sentence_refuse(ret_message, "schema %u was changed concurrently: try again",
-			cmd->schema_id);
-	return -ESTALE;
+	return sentence_fail(ret_message, -ESTALE, "schema %u was changed concurrently: try again",
+			     cmd->schema_id);
 }
 
 static void amend(struct metadata *md, struct metadata_schema *m, uint32_t uid,

@@ -62,10 +62,9 @@ int metadata_check_static_settings(const struct metadata *md, const struct metad
 {
 	const struct metadata_broker *b = metadata_broker(md, cmd->node);
 
-	if (!md->is_cluster || !b || b->duty > DUTY_DRAINS) {
-		sentence_refuse(ret_message, "the cluster has no broker %u", cmd->node);
-		return -ENOENT;
-	}
+	if (!md->is_cluster || !b || b->duty > DUTY_DRAINS)
+		return sentence_fail(ret_message, -ENOENT, "the cluster has no broker %u",
+				     cmd->node);
 	if (metadata_version(md) < SINCE_METADATA_STATIC_SETTINGS ||
 	    !(cmd->overrides.set >> OVERRIDE_SYNC & 1))
 		return sentence_refuse(ret_message, "these static settings cannot be stored");
@@ -95,14 +94,10 @@ int metadata_check_overrides(const struct metadata *md, const struct metadata_cm
 {
 	const struct broker_overrides *current = metadata_find_overrides(md, cmd->node);
 
-	if (!current) {
-		sentence_refuse(ret_sentence, "there is no broker %u", cmd->node);
-		return -ENOENT;
-	}
-	if (cmd->basis && cmd->basis != overrides_basis(current)) {
-		sentence_refuse(ret_sentence, "the broker's settings have changed");
-		return -EAGAIN;
-	}
+	if (!current)
+		return sentence_fail(ret_sentence, -ENOENT, "there is no broker %u", cmd->node);
+	if (cmd->basis && cmd->basis != overrides_basis(current))
+		return sentence_fail(ret_sentence, -EAGAIN, "the broker's settings have changed");
 	for (unsigned i = 0; md->is_cluster && cmd->node && i < OVERRIDE_CNT; i++)
 		if (cmd->overrides.set >> i & 1 &&
 		    (shared_mask(md) >> i & 1 ||

@@ -108,11 +108,11 @@ static int check_quota(const struct metadata *md, enum metadata_owned what, uint
 	limit = quotas_limit(&md->access, uid, (struct word){ 0 }, key).value;
 	if (owned + more <= limit)
 		return 0;
-	sentence_refuse(ret_message,
-			"uid %u owns %llu %s, and %llu more would exceed its quota %s=%llu", uid,
-			(unsigned long long)owned, amounts[what].noun, (unsigned long long)more,
-			quota_key_name(key), (unsigned long long)limit);
-	return -EDQUOT;
+	return sentence_fail(ret_message, -EDQUOT,
+			     "uid %u owns %llu %s, and %llu more would exceed its quota %s=%llu",
+			     uid, (unsigned long long)owned, amounts[what].noun,
+			     (unsigned long long)more, quota_key_name(key),
+			     (unsigned long long)limit);
 }
 
 int metadata_check_quota(const struct metadata *md, const struct metadata_topic *t,
@@ -195,11 +195,10 @@ int metadata_check_room(const struct metadata *md, const struct metadata_cmd *cm
 	if (cmd->kind == METADATA_CREATE_INTERNAL ||
 	    tally_has_room(&md->owned[what], uid, more, share))
 		return check_quota(md, what, uid, more, ret_message);
-	sentence_refuse(ret_message, "uid %u%s reached the limit of %llu %s%s", uid,
-			is_own ? " has" : " and the other users have together",
-			(unsigned long long)share, amounts[what].noun,
-			what == OWNED_SCHEMA_BYTES && md->deleted_cnt
-				? ", including those in schemas/@deleted"
-				: "");
-	return -ENOSPC;
+	return sentence_fail(ret_message, -ENOSPC, "uid %u%s reached the limit of %llu %s%s", uid,
+			     is_own ? " has" : " and the other users have together",
+			     (unsigned long long)share, amounts[what].noun,
+			     what == OWNED_SCHEMA_BYTES && md->deleted_cnt
+				     ? ", including those in schemas/@deleted"
+				     : "");
 }

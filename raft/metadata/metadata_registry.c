@@ -90,9 +90,9 @@ int metadata_check_references(const struct metadata *md, const struct metadata_c
 	while (metadata_next_reference(&c, &ref)) {
 		if (find_live(md, &ref))
 			continue;
-		sentence_refuse(ret_sentence, "the referenced version %s/%u was deleted",
-				ref.subject, ref.version);
-		return -ESTALE;
+		return sentence_fail(ret_sentence, -ESTALE,
+				     "the referenced version %s/%u was deleted", ref.subject,
+				     ref.version);
 	}
 	return 0;
 }
@@ -136,12 +136,11 @@ int metadata_check_unreferenced(const struct metadata *md, const struct metadata
 
 		if (!needs_it || !refers_to(m, cmd->name, schema))
 			continue;
-		sentence_refuse(
-			ret_sentence,
+		return sentence_fail(
+			ret_sentence, -ETXTBSY,
 			"version %u is referenced by %s%.200s/%u: delete that version%s first",
 			schema->version, w.deleted ? "the soft-deleted " : "", w.subject,
 			m->version, w.deleted ? " permanently" : "");
-		return -ETXTBSY;
 	}
 	return 0;
 }
@@ -188,9 +187,9 @@ int metadata_check_writable(const struct metadata *md, const struct metadata_sub
 
 	if (mode != SUBJECT_READONLY && mode != SUBJECT_READONLY_OVERRIDE)
 		return 0;
-	sentence_refuse(ret_sentence, "the %s is in read-only mode: change mode in %s first",
-			is_own ? "subject" : "registry", is_own ? "its config" : "schemas/@config");
-	return -EPERM;
+	return sentence_fail(
+		ret_sentence, -EPERM, "the %s is in read-only mode: change mode in %s first",
+		is_own ? "subject" : "registry", is_own ? "its config" : "schemas/@config");
 }
 
 static struct subject_config changed(struct subject_config c, const struct metadata_cmd *cmd)
@@ -220,10 +219,10 @@ int metadata_check_subject_config(const struct metadata *md, const struct metada
 	    old.mode == SUBJECT_IMPORT || cmd->config_mask & SUBJECT_SET_FORCE ||
 	    (s ? !s->schema_cnt : !metadata_next_schema(md, &w) || w.deleted))
 		return 0;
-	sentence_refuse(ret_sentence,
-			"the %s already has versions: add force=true to start an import anyway",
-			s ? "subject" : "registry");
-	return -ENOTEMPTY;
+	return sentence_fail(
+		ret_sentence, -ENOTEMPTY,
+		"the %s already has versions: add force=true to start an import anyway",
+		s ? "subject" : "registry");
 }
 
 void metadata_move_subject_config(struct subject_config *c, const struct metadata_cmd *cmd)

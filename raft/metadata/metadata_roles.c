@@ -117,14 +117,11 @@ int metadata_check_reserved(const struct metadata *md, const struct metadata_cmd
 	char name[TOPIC_NAME_MAX + 1];
 
 	if ((cmd->kind == METADATA_CREATE || cmd->kind == METADATA_CREATE_SET) &&
-	    is_reserved(md, cmd->name)) {
-		sentence_refuse(ret_message, "\"%s\" is reserved for the broker", cmd->name);
-		return -EPERM;
-	}
-	if (metadata_displaced(md, cmd)) {
-		sentence_refuse(ret_message, "topic %s exists", cmd->name);
-		return -EEXIST;
-	}
+	    is_reserved(md, cmd->name))
+		return sentence_fail(ret_message, -EPERM, "\"%s\" is reserved for the broker",
+				     cmd->name);
+	if (metadata_displaced(md, cmd))
+		return sentence_fail(ret_message, -EEXIST, "topic %s exists", cmd->name);
 	for (unsigned i = 0; cmd->kind == METADATA_GROUP_CONFIG && i < cmd->group_change_cnt; i++) {
 		const struct group_change *c = &cmd->group_changes[i];
 

@@ -123,17 +123,14 @@ static int check_create(const struct metadata *md, const struct metadata_cmd *cm
 {
 	int err = metadata_check_subject_name(cmd->name);
 
-	if (err) {
-		sentence_refuse(ret_sentence,
-				"a subject name must consist of 1 to %d letters, digits, \".\", "
-				"\"_\" and \"-\", with \"%%2F\" for a slash",
-				TOPIC_NAME_MAX);
-		return err;
-	}
-	if (find(md, cmd->name)) {
-		sentence_refuse(ret_sentence, "subject %s exists", cmd->name);
-		return -EEXIST;
-	}
+	if (err)
+		return sentence_fail(
+			ret_sentence, err,
+			"a subject name must consist of 1 to %d letters, digits, \".\", "
+			"\"_\" and \"-\", with \"%%2F\" for a slash",
+			TOPIC_NAME_MAX);
+	if (find(md, cmd->name))
+		return sentence_fail(ret_sentence, -EEXIST, "subject %s exists", cmd->name);
 	if (cmd->mode > 07777)
 		return sentence_refuse(ret_sentence, "mode %o is out of range",
 				       (unsigned)cmd->mode);
@@ -239,10 +236,9 @@ static int check_purge(const struct metadata *md, const struct metadata_cmd *cmd
 {
 	const struct metadata_deleted *d = metadata_deleted_from(md, cmd->deleted_serial);
 
-	if (!d || d->serial != cmd->deleted_serial || strcmp(d->subject, cmd->name) != 0) {
-		sentence_refuse(ret_sentence, "the schema is already permanently deleted");
-		return -ENOENT;
-	}
+	if (!d || d->serial != cmd->deleted_serial || strcmp(d->subject, cmd->name) != 0)
+		return sentence_fail(ret_sentence, -ENOENT,
+				     "the schema is already permanently deleted");
 	if (metadata_check_writable(md, find(md, cmd->name), ret_sentence))
 		return -EPERM;
 	return metadata_check_unreferenced(md, cmd, d->schema, ret_sentence);
@@ -262,34 +258,26 @@ static int check_put(const struct metadata *md, const struct metadata_subject *s
 	err = metadata_check_writable(md, s, ret_sentence);
 	if (err)
 		return err;
-	if (!is_import(cmd) && metadata_subject_config(md, s).mode == SUBJECT_IMPORT) {
-		sentence_refuse(ret_sentence, "in import mode, a new version must have an id");
-		return -EPERM;
-	}
-	if (same) {
-		sentence_refuse(
-			ret_sentence,
+	if (!is_import(cmd) && metadata_subject_config(md, s).mode == SUBJECT_IMPORT)
+		return sentence_fail(ret_sentence, -EPERM,
+				     "in import mode, a new version must have an id");
+	if (same)
+		return sentence_fail(
+			ret_sentence, -EEXIST,
 			"version %u already exists and cannot be changed: the next version is %u",
 			same->version, last->version + 1);
-		return -EEXIST;
-	}
 	if (!cmd->schema_version || cmd->schema_version > SCHEMA_VERSION_MAX ||
 	    (last && cmd->schema_version < last->version))
 		return sentence_refuse(ret_sentence, "the version must be between %u and %u",
 				       last ? last->version + 1 : 1, SCHEMA_VERSION_MAX);
-	if (cmd->before_id != (last ? last->id : 0)) {
-		sentence_refuse(ret_sentence,
-				"another version was registered concurrently: try again");
-		return -ESTALE;
-	}
-	if (cmd->schema_len > SCHEMA_LEN_MAX) {
-		sentence_refuse(ret_sentence, "a schema is limited to %u bytes", SCHEMA_LEN_MAX);
-		return -EMSGSIZE;
-	}
-	if (md->schema_id == UINT32_MAX) {
-		sentence_refuse(ret_sentence, "all schema IDs have been used");
-		return -ENOSPC;
-	}
+	if (cmd->before_id != (last ? last->id : 0))
+		return sentence_fail(ret_sentence, -ESTALE,
+				     "another version was registered concurrently: try again");
+	if (cmd->schema_len > SCHEMA_LEN_MAX)
+		return sentence_fail(ret_sentence, -EMSGSIZE, "a schema is limited to %u bytes",
+				     SCHEMA_LEN_MAX);
+	if (md->schema_id == UINT32_MAX)
+		return sentence_fail(ret_sentence, -ENOSPC, "all schema IDs have been used");
 	err = metadata_check_room(
 		md, cmd, OWNED_SCHEMA_BYTES, s->uid,
 		(uint64_t)cmd->schema_len + cmd->references_len + cmd->contract_len, ret_sentence);
@@ -301,10 +289,9 @@ static int check_delete(const struct metadata *md, const struct metadata_subject
 {
 	const struct metadata_schema *schema = find_schema(s, cmd->schema_version);
 
-	if (!schema) {
-		sentence_refuse(ret_sentence, "there is no version %u", cmd->schema_version);
-		return -ENOENT;
-	}
+	if (!schema)
+		return sentence_fail(ret_sentence, -ENOENT, "there is no version %u",
+				     cmd->schema_version);
 	if (metadata_check_writable(md, s, ret_sentence))
 		return -EPERM;
 	return metadata_check_unreferenced(md, cmd, schema, ret_sentence);
@@ -322,10 +309,8 @@ int metadata_check_subject(const struct metadata *md, const struct metadata_cmd 
 		return check_purge(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_SCHEMA_AMEND)
 		return metadata_check_amend(md, cmd, ret_sentence);
-	if (!s && (cmd->kind != METADATA_REGISTRY_CONFIG || *cmd->name)) {
-		sentence_refuse(ret_sentence, "there is no subject %s", cmd->name);
-		return -ENOENT;
-	}
+	if (!s && (cmd->kind != METADATA_REGISTRY_CONFIG || *cmd->name))
+		return sentence_fail(ret_sentence, -ENOENT, "there is no subject %s", cmd->name);
 	if (!s || is_config(cmd))
 		return metadata_check_subject_config(md, s, cmd, ret_sentence);
 	if (cmd->kind == METADATA_SUBJECT_PERMS)
@@ -338,12 +323,10 @@ int metadata_check_subject(const struct metadata *md, const struct metadata_cmd 
 		return err;
 	if (cmd->kind != METADATA_SUBJECT_DELETE)
 		return check_delete(md, s, cmd, ret_sentence);
-	if (s->schema_cnt) {
-		sentence_refuse(ret_sentence,
-				"subject %s still has versions: remove them with rm first",
-				s->name);
-		return -ENOTEMPTY;
-	}
+	if (s->schema_cnt)
+		return sentence_fail(ret_sentence, -ENOTEMPTY,
+				     "subject %s still has versions: remove them with rm first",
+				     s->name);
 	return 0;
 }
 

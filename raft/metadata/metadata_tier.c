@@ -159,8 +159,7 @@ void metadata_tier_on_delete(struct metadata *md, const struct metadata_topic *t
 
 static int reject(char ret_sentence[SENTENCE_MAX], int err, const char *text)
 {
-	sentence_refuse(ret_sentence, "%s", text);
-	return err;
+	return sentence_fail(ret_sentence, err, "%s", text);
 }
 
 static int check_upload(const struct metadata *md, const struct metadata_remote *r,

@@ -165,16 +165,14 @@ static int check_name(const struct metadata *md, const struct metadata_cmd *cmd,
 	if (err)
 		return err;
 	if (t && strcmp(cmd->name, t->name) != 0 &&
-	    (topic_name_is_internal(cmd->name) || metadata_role_of_name(cmd->name) != ROLE_NONE)) {
-		sentence_refuse(ret_message, "\"%s\" is reserved for the broker", cmd->name);
-		return -EPERM;
-	}
+	    (topic_name_is_internal(cmd->name) || metadata_role_of_name(cmd->name) != ROLE_NONE))
+		return sentence_fail(ret_message, -EPERM, "\"%s\" is reserved for the broker",
+				     cmd->name);
 	if (!taken)
 		return 0;
-	sentence_refuse(ret_message,
-			"%.150s exists; restore under another name, or delete it first",
-			taken->name);
-	return -EEXIST;
+	return sentence_fail(ret_message, -EEXIST,
+			     "%.150s exists; restore under another name, or delete it first",
+			     taken->name);
 }
 
 static int check_restore(const struct metadata *md, const struct metadata_cmd *cmd,
@@ -206,24 +204,20 @@ int metadata_check_trash(const struct metadata *md, const struct metadata_cmd *c
 
 	if (!md->upgrade.version)
 		return sentence_refuse(ret_message, "the trash requires a finalized upgrade");
-	if (!s || deletes != !s->key || s->life != cmd->life) {
-		sentence_refuse(ret_message, "the %s no longer exists",
-				!deletes   ? "entry of the trash"
-				: is_group ? "group"
-					   : "topic");
-		return -ENOENT;
-	}
-	if (t && (t->is_internal || metadata_is_audit_topic(md, t->id))) {
-		sentence_refuse(ret_message, "topic %s is internal and cannot be deleted", t->name);
-		return -EPERM;
-	}
+	if (!s || deletes != !s->key || s->life != cmd->life)
+		return sentence_fail(ret_message, -ENOENT, "the %s no longer exists",
+				     !deletes	? "entry of the trash"
+				     : is_group ? "group"
+						: "topic");
+	if (t && (t->is_internal || metadata_is_audit_topic(md, t->id)))
+		return sentence_fail(ret_message, -EPERM,
+				     "topic %s is internal and cannot be deleted", t->name);
 	/* The controller evicts entries long before this. */
-	if (deletes && metadata_trash_cnt(md) >= (md->upgrade.version >= SINCE_SAFE_TRASH
-							  ? TRASH_STORED_MAX
-							  : 2 * TRASH_CNT_MAX)) {
-		sentence_refuse(ret_message, "the trash is full; try again, or purge it");
-		return -EBUSY;
-	}
+	if (deletes &&
+	    metadata_trash_cnt(md) >= (md->upgrade.version >= SINCE_SAFE_TRASH ? TRASH_STORED_MAX
+									       : 2 * TRASH_CNT_MAX))
+		return sentence_fail(ret_message, -EBUSY,
+				     "the trash is full; try again, or purge it");
 	return is_restore(cmd->kind) ? check_restore(md, cmd, t, g, ret_message) : 0;
 }
 

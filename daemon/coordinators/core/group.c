@@ -4,19 +4,8 @@
 #include "lib/base/fund.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-int group_refuse(char *ret_sentence, int err, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(ret_sentence, GROUP_SENTENCE_LEN, fmt, ap);
-	va_end(ap);
-	return err;
-}
 
 /* ---- Life ---- */
 

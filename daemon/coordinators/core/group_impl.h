@@ -166,8 +166,6 @@ struct group {
 
 /* ---- group.c ---- */
 
-/* Formats a sentence and returns err. */
-int group_refuse(char *ret_sentence, int err, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* The member, or NULL where nobody (any more) has that slot. */
 struct group_member *group_slot(const struct group *g, uint32_t slot);
 int64_t group_rebalance_timeout(const struct group *g, const struct group_member *m);

@@ -215,8 +215,8 @@ static void forget_given(struct group *g, struct group_member *m)
 static int check_text(const char *what, const char *s, char *ret_sentence)
 {
 	if (s && (!*s || strlen(s) > GROUP_NAME_MAX))
-		return group_refuse(ret_sentence, -EINVAL, "%s has 1 to %d bytes", what,
-				    GROUP_NAME_MAX);
+		return sentence_fail(ret_sentence, -EINVAL, "%s has 1 to %d bytes", what,
+				     GROUP_NAME_MAX);
 	return 0;
 }
 
@@ -228,7 +228,7 @@ static int check_strategy(const struct group *g, const struct group_join *j,
 		const struct group_member *m = LIST_ENTRY(pos, struct group_member, node);
 
 		if (m != but && m->strategy >= 0 && j->strategy >= 0 && m->strategy != j->strategy)
-			return group_refuse(
+			return sentence_fail(
 				ret_sentence, -EINVAL, "member %s asked for the strategy %s", m->id,
 				assign_strategy_name((enum assign_strategy)m->strategy));
 	}
@@ -242,12 +242,12 @@ static int check_exclusive(const struct group *g, const struct group_join *j,
 	if (g->member_cnt == (but ? 1U : 0U))
 		return 0;
 	if (group_exclusive(g))
-		return group_refuse(ret_sentence, -EBUSY,
-				    "%s holds this group exclusively (exclusive=yes); use another "
-				    "group or wait until it leaves",
-				    group_exclusive(g));
+		return sentence_fail(ret_sentence, -EBUSY,
+				     "%s holds this group exclusively (exclusive=yes); use another "
+				     "group or wait until it leaves",
+				     group_exclusive(g));
 	if (group_is_exclusive(j->pattern))
-		return group_refuse(
+		return sentence_fail(
 			ret_sentence, -EBUSY,
 			"exclusive=yes requires an empty group, but this group has members (%u)",
 			g->member_cnt);
@@ -269,11 +269,11 @@ static int check_join(const struct group *g, const struct group_join *j,
 	if (r)
 		return r;
 	if (same && same != old)
-		return group_refuse(ret_sentence, -EEXIST, "member %s already exists",
-				    j->member_id);
+		return sentence_fail(ret_sentence, -EEXIST, "member %s already exists",
+				     j->member_id);
 	if (!old && g->member_cnt == GROUP_MEMBER_MAX)
-		return group_refuse(ret_sentence, -ENOSPC, "a group can have at most %u members",
-				    GROUP_MEMBER_MAX);
+		return sentence_fail(ret_sentence, -ENOSPC, "a group can have at most %u members",
+				     GROUP_MEMBER_MAX);
 	return 0;
 }
 
@@ -332,8 +332,8 @@ static int check_space(const struct group *g, const struct group_member *m,
 	if (old)
 		len -= old->text_len + old->sub->text_len;
 	if (len > SCALED(GROUP_TEXT_MAX))
-		return group_refuse(ret_sentence, -ENOSPC,
-				    "the subscriptions of this group's members are too long");
+		return sentence_fail(ret_sentence, -ENOSPC,
+				     "the subscriptions of this group's members are too long");
 	return 0;
 }
 
@@ -350,11 +350,11 @@ int group_join(struct group *g, int64_t now_ms, const struct group_join *j, uint
 	PRE(j->owner);
 	*ret_sentence = '\0';
 	if (g->is_dead)
-		return group_refuse(ret_sentence, -ESTALE, "the group was deleted");
+		return sentence_fail(ret_sentence, -ESTALE, "the group was deleted");
 	if (g->set.is_queue && !j->is_stream)
-		return group_refuse(ret_sentence, -EMEDIUMTYPE,
-				    "the group is a queue, which assigns no partitions: read "
-				    "topics/TOPIC, or use a Kafka share consumer");
+		return sentence_fail(ret_sentence, -EMEDIUMTYPE,
+				     "the group is a queue, which assigns no partitions: read "
+				     "topics/TOPIC, or use a Kafka share consumer");
 	r = check_join(g, j, old, ret_sentence);
 	if (r)
 		return r;
@@ -444,7 +444,7 @@ int group_resubscribe(struct group *g, int64_t now_ms, uint32_t slot, const stru
 
 	*ret_sentence = '\0';
 	if (!m)
-		return group_refuse(ret_sentence, -ESTALE, "this consumer is no longer a member");
+		return sentence_fail(ret_sentence, -ESTALE, "this consumer is no longer a member");
 	r = check_strategy(g, j, m, ret_sentence);
 	if (!r)
 		r = check_exclusive(g, j, m, ret_sentence);
@@ -454,8 +454,8 @@ int group_resubscribe(struct group *g, int64_t now_ms, uint32_t slot, const stru
 		return r;
 	if (g->text_len - m->sub->text_len + sub->text_len > SCALED(GROUP_TEXT_MAX)) {
 		group_sub_put(g, sub);
-		return group_refuse(ret_sentence, -ENOSPC,
-				    "the subscriptions of this group's members are too long");
+		return sentence_fail(ret_sentence, -ENOSPC,
+				     "the subscriptions of this group's members are too long");
 	}
 	m->strategy = j->strategy;
 	m->session_timeout_ms = j->session_timeout_ms;

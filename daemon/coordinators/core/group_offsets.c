@@ -188,11 +188,11 @@ static const char *topic_name(const struct group *g, const uint8_t topic_id[16])
 static int check_words(const struct group *g, const struct group_who *who, char *ret_sentence)
 {
 	if (!group_find_id(g, who->member_id))
-		return group_refuse(ret_sentence, -ESTALE, "no such member: %s", who->member_id);
+		return sentence_fail(ret_sentence, -ESTALE, "no such member: %s", who->member_id);
 	if (who->generation != g->written_generation)
-		return group_refuse(ret_sentence, -ESTALE,
-				    "the generation is %" PRIu64 ", not %" PRIu64,
-				    g->written_generation, who->generation);
+		return sentence_fail(ret_sentence, -ESTALE,
+				     "the generation is %" PRIu64 ", not %" PRIu64,
+				     g->written_generation, who->generation);
 	return 0;
 }
 
@@ -203,10 +203,10 @@ static int check_forward(const struct group *g, const uint8_t topic_id[16], uint
 
 	if (!g->member_cnt || !o || offset >= o->offset || o->is_past_end)
 		return 0;
-	return group_refuse(ret_sentence, -ESTALE,
-			    "%s/%u is committed up to %" PRId64
-			    "; while the group has members, only they can rewind it",
-			    topic_name(g, topic_id), partition, o->offset);
+	return sentence_fail(ret_sentence, -ESTALE,
+			     "%s/%u is committed up to %" PRId64
+			     "; while the group has members, only they can rewind it",
+			     topic_name(g, topic_id), partition, o->offset);
 }
 
 /* Whether the partition is that member's. */
@@ -223,9 +223,9 @@ int group_check_commit(const struct group *g, const struct group_who *who,
 {
 	*ret_sentence = '\0';
 	if (g->is_dead)
-		return group_refuse(ret_sentence, -ESTALE, "the group was deleted");
+		return sentence_fail(ret_sentence, -ESTALE, "the group was deleted");
 	if (g->set.is_queue)
-		return group_refuse(
+		return sentence_fail(
 			ret_sentence, -EMEDIUMTYPE,
 			"the group is a queue: write to ack, or to seek to move its start");
 	switch (who->kind) {
@@ -234,10 +234,10 @@ int group_check_commit(const struct group *g, const struct group_who *who,
 	case GROUP_BY_MEMBER:
 		if (owns(g, who->slot, topic_id, partition))
 			return 0;
-		return group_refuse(ret_sentence, -ESTALE, "%s/%u is not assigned to this member",
-				    topic_name(g, topic_id), partition);
+		return sentence_fail(ret_sentence, -ESTALE, "%s/%u is not assigned to this member",
+				     topic_name(g, topic_id), partition);
 	case GROUP_BY_EXPELLED:
-		return group_refuse(ret_sentence, -ESTALE, "this member was expelled or replaced");
+		return sentence_fail(ret_sentence, -ESTALE, "this member was expelled or replaced");
 	case GROUP_BY_OTHER:
 		break;
 	}

@@ -158,17 +158,17 @@ const char *group_exclusive(const struct group *g)
 static int check_names(const struct group_join *j, char *ret_sentence)
 {
 	if (!j->pattern == !j->topic_cnt)
-		return group_refuse(ret_sentence, -EINVAL,
-				    "a member must subscribe either to topics or to a pattern");
+		return sentence_fail(ret_sentence, -EINVAL,
+				     "a member must subscribe either to topics or to a pattern");
 	if (j->topic_cnt > GROUP_TOPIC_MAX)
-		return group_refuse(ret_sentence, -EINVAL,
-				    "a member can subscribe to at most %u topics by name",
-				    GROUP_TOPIC_MAX);
+		return sentence_fail(ret_sentence, -EINVAL,
+				     "a member can subscribe to at most %u topics by name",
+				     GROUP_TOPIC_MAX);
 	for (uint32_t i = 0; i < j->topic_cnt; i++)
 		if (!*j->topics[i] || strlen(j->topics[i]) > TOPIC_NAME_MAX)
-			return group_refuse(ret_sentence, -EINVAL,
-					    "a topic name must be 1 to %d bytes long",
-					    TOPIC_NAME_MAX);
+			return sentence_fail(ret_sentence, -EINVAL,
+					     "a topic name must be 1 to %d bytes long",
+					     TOPIC_NAME_MAX);
 	return 0;
 }
 

@@ -382,11 +382,9 @@ int be_group_create(struct host *host, const char *name, const struct be_caller 
 	struct coord_wait *w;
 	int r;
 
-	if (strlen(name) > GROUP_NAME_MAX) {
-		snprintf(why->text, sizeof(why->text), "a group name must be at most %d bytes long",
-			 GROUP_NAME_MAX);
-		return -ENAMETOOLONG;
-	}
+	if (strlen(name) > GROUP_NAME_MAX)
+		return why_fail(why, -ENAMETOOLONG, "a group name must be at most %d bytes long",
+				GROUP_NAME_MAX);
 	if (host_topic_find(c->host, OFFSETS_TOPIC))
 		return propose_group(c, name, caller, mode, token, why);
 	/* The first group of all: its offsets need their topic. */
@@ -435,10 +433,8 @@ int be_group_config(struct host *host, struct be_group *g, const struct be_calle
 			      why))
 		return -EACCES;
 	r = group_config_parse(text, len, cmd.group_changes, &cmd.group_change_cnt, sentence);
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "%s", sentence);
 	if (!cmd.group_change_cnt)
 		return 0;
 	r = access_dlq(c, g, caller, &cmd, why)

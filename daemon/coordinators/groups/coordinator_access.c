@@ -17,9 +17,8 @@
 
 static int reject_internal(const struct be_topic *t, enum acl_op op, struct be_why *why)
 {
-	snprintf(why->text, sizeof(why->text), "a group cannot %s the internal topic %s",
-		 acl_op_name(op), t->name);
-	return -EACCES;
+	return why_fail(why, -EACCES, "a group cannot %s the internal topic %s", acl_op_name(op),
+			t->name);
 }
 
 int coord_check_topic(const struct coordinator *c, const struct identity *who,

@@ -189,31 +189,30 @@ int be_member_position(struct host *host, struct be_member *m, struct be_partiti
 	if (r)
 		return r;
 	*ret_offset = coord_next_offset(m->g, p, true, start, end);
-	if (coord_is_out_of_reach(o, end)) {
-		snprintf(why->text, sizeof(why->text),
-			 "committed offset %lld is past the end of partition %u; the next read "
-			 "resumes at offset %lld",
-			 (long long)o->offset, p->number, (long long)*ret_offset);
-		return -ESTALE;
-	}
+	if (coord_is_out_of_reach(o, end))
+		return why_fail(
+			why, -ESTALE,
+			"committed offset %lld is past the end of partition %u; the next read "
+			"resumes at offset %lld",
+			(long long)o->offset, p->number, (long long)*ret_offset);
 	if (o && o->offset >= 0) {
 		if (o->offset >= start)
 			return 0;
 		/* The reader may commit before the next sample. */
 		coord_note_deleted(m->g, p, start);
-		snprintf(why->text, sizeof(why->text),
-			 "retention removed the records at committed offset %lld of partition %u; "
-			 "the next read resumes at the oldest record",
-			 (long long)o->offset, p->number);
-		return -ESTALE;
+		return why_fail(
+			why, -ESTALE,
+			"retention removed the records at committed offset %lld of partition %u; "
+			"the next read resumes at the oldest record",
+			(long long)o->offset, p->number);
 	}
 	if (group_settings(m->g->core)->reset != GROUP_RESET_NONE)
 		return pin_start(c, m, p, *ret_offset);
-	snprintf(why->text, sizeof(why->text),
-		 "nothing is committed for partition %u, and auto.offset.reset is none; the next "
-		 "read starts at the oldest record",
-		 p->number);
-	return -ESTALE;
+	return why_fail(
+		why, -ESTALE,
+		"nothing is committed for partition %u, and auto.offset.reset is none; the next "
+		"read starts at the oldest record",
+		p->number);
 }
 
 /* Whether another member is reading the partition. That member then gets the error itself. */

@@ -67,13 +67,12 @@ static int limit_readers(const struct host *host, const struct be_topic *from,
 	enum acl_escape escape =
 		acls_find_escape(host_access(host), from->name, dlq->name, &principal);
 
-	if (escape == ESCAPE_BY_RULE) {
-		snprintf(why->text, sizeof(why->text),
-			 "%.80s may not read topic %.100s, but an ACL could let it read the dead "
-			 "letter: add the deny rule for topic %.100s too",
-			 principal, from->name, dlq->name);
-		return -EACCES;
-	}
+	if (escape == ESCAPE_BY_RULE)
+		return why_fail(
+			why, -EACCES,
+			"%.80s may not read topic %.100s, but an ACL could let it read the dead "
+			"letter: add the deny rule for topic %.100s too",
+			principal, from->name, dlq->name);
 	if (escape || (from->mode & 0050) != 0050)
 		dlq->mode &= ~0044U;
 	else if ((from->mode & 0005) != 0005)
@@ -124,10 +123,8 @@ int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_t
 	if (!mg)
 		return -ESTALE;
 	r = group_config_dlq(&mg->own, g->be.name, name, sentence);
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "%s", sentence);
 	*ret = host_topic_find(c->host, name);
 	/* The broker writes in the owner's name, or whoever makes a group could write anywhere. */
 	r = *ret ? coord_check_caller(c, &owner, *ret, ACL_WRITE, &denial)
@@ -137,11 +134,9 @@ int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_t
 	if (!r)
 		r = host_check_caller(c->host, &owner, ACL_OBJECT(ACL_TOPIC, from), ACL_READ, 0,
 				      &denial);
-	if (r) {
-		snprintf(why->text, sizeof(why->text),
-			 "the group's owner cannot write the dead letter: %.340s", denial.text);
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "the group's owner cannot write the dead letter: %.340s",
+				denial.text);
 	if (*ret) {
 		r = restrict_existing(c->host, g, from, *ret, why);
 		if (!r)

@@ -8,8 +8,7 @@
 
 static int reject(struct be_why *why, int err, const char *text)
 {
-	snprintf(why->text, sizeof(why->text), "%s", text);
-	return err;
+	return why_fail(why, err, "%s", text);
 }
 
 static bool is_stored(const struct coord_group *g, const struct offset_change *c)

@@ -19,8 +19,7 @@
 
 static int refuse(struct be_why *why, int err, const char *text)
 {
-	snprintf(why->text, sizeof(why->text), "%s", text);
-	return err;
+	return why_fail(why, err, "%s", text);
 }
 
 /* ---- Commits ---- */
@@ -62,11 +61,9 @@ static int next_entry(struct coordinator *c, struct cursor *in, struct group_ent
 		return refuse(why, -EINVAL, "malformed entry");
 	snprintf(name, sizeof(name), "%.*s", (int)ret->topic.len, ret->topic.text);
 	t = host_topic_find(c->host, name);
-	if (!t || !topic_is_consumable(t) || ret->partition >= t->part_cnt) {
-		snprintf(why->text, sizeof(why->text), "no such topic or partition: %s %d", name,
-			 (int)ret->partition);
-		return -ESRCH;
-	}
+	if (!t || !topic_is_consumable(t) || ret->partition >= t->part_cnt)
+		return why_fail(why, -ESRCH, "no such topic or partition: %s %d", name,
+				(int)ret->partition);
 	*ret_part = t->parts[ret->partition];
 	return 0;
 }

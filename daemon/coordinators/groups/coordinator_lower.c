@@ -301,9 +301,9 @@ int coord_check_loss(struct coordinator *c, struct coord_group *g, struct be_par
 		return 0;
 	}
 	read->is_loss_reported = true;
-	snprintf(why->text, sizeof(why->text),
-		 "partition %u lost the records from offset %lld on after the member received "
-		 "them; process the new records at those offsets, and commit again",
-		 p->number, (long long)read->lost_off);
-	return -ESTALE;
+	return why_fail(
+		why, -ESTALE,
+		"partition %u lost the records from offset %lld on after the member received "
+		"them; process the new records at those offsets, and commit again",
+		p->number, (long long)read->lost_off);
 }

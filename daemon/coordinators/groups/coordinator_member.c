@@ -78,10 +78,8 @@ static int join(struct coordinator *c, struct be_member *m, struct group_join *j
 		r = group_join(m->g->core, mono_ms(c), j, &slot, sentence);
 	else
 		r = group_resubscribe(m->g->core, mono_ms(c), m->slot, j, sentence);
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "%s", sentence);
 	if (group_member_get(m->g->core, slot, &v)) {
 		m->slot = slot;
 		m->claim = (struct be_claim){ .token = v.mount.token };
@@ -304,10 +302,8 @@ int be_member_join(struct host *host, struct be_group *bg, const char *text, siz
 	if (r)
 		return r;
 	r = join_request_parse(text, len, &req, sentence);
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "%s", sentence);
 	if (bg->deleted) {
 		snprintf(why->text, sizeof(why->text), "the group was deleted");
 		r = -ESTALE;
@@ -470,11 +466,9 @@ int be_member_begin(struct host *host, struct be_member *m, int32_t tgid, struct
 
 	m->last_tgid = tgid;
 	m->read_ms = c->host->now_ms;
-	if (m->g->be.deleted || m->fenced) {
-		snprintf(why->text, sizeof(why->text), "%s",
-			 m->g->be.deleted ? "the group was deleted" : m->why);
-		return -ESTALE;
-	}
+	if (m->g->be.deleted || m->fenced)
+		return why_fail(why, -ESTALE, "%s",
+				m->g->be.deleted ? "the group was deleted" : m->why);
 	r = m->was_absent ? coord_repeat_join(c, m, why) : 0;
 	if (r)
 		return r;
@@ -614,11 +608,9 @@ int be_member_given(struct host *host, struct be_member *m, struct be_partition 
 	struct coordinator *c = host->groups;
 	int r;
 
-	if (!holds(m, p)) {
-		snprintf(why->text, sizeof(why->text), "partition %u is assigned to another member",
-			 p->number);
-		return -ESTALE;
-	}
+	if (!holds(m, p))
+		return why_fail(why, -ESTALE, "partition %u is assigned to another member",
+				p->number);
 	if (coord_commit_mode(m) == BE_COMMIT_ON_READ) {
 		const struct group_offset *now =
 			group_offset_find(m->g->core, p->topic->id, p->number);
@@ -629,12 +621,9 @@ int be_member_given(struct host *host, struct be_member *m, struct be_partition 
 			r = coord_keep_read(c, m, is_new);
 		if (r == -EINPROGRESS)
 			return r;
-		if (r) {
-			snprintf(why->text, sizeof(why->text),
-				 "the automatic commit for this read failed: %s",
-				 log_errno_name(r));
-			return r;
-		}
+		if (r)
+			return why_fail(why, r, "the automatic commit for this read failed: %s",
+					log_errno_name(r));
 	}
 	m->counted = NULL;
 	group_on_given(m->g->core, m->slot, p->topic->id, p->number, off);
@@ -671,10 +660,8 @@ static int take_failure(struct coord_group *g, const struct be_partition *p, int
 	    memcmp(f->topic_id, p->topic->id, 16) != 0)
 		return 0;
 	f->err = 0;
-	snprintf(why->text, sizeof(why->text),
-		 "cannot store the dead-letter record for offset %lld: %s", (long long)off,
-		 log_errno_name(r));
-	return r;
+	return why_fail(why, r, "cannot store the dead-letter record for offset %lld: %s",
+			(long long)off, log_errno_name(r));
 }
 
 int be_member_deliver(struct host *host, struct be_member *m, struct be_partition *p, int64_t off,

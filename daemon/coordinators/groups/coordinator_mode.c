@@ -33,9 +33,8 @@ void coord_settings_of(const struct group_config *c, struct group_settings *ret)
 
 int coord_refuse_group(struct be_why *why)
 {
-	snprintf(why->text, sizeof(why->text),
-		 "the group is not a queue; write mode=queue to its config first");
-	return -EMEDIUMTYPE;
+	return why_fail(why, -EMEDIUMTYPE,
+			"the group is not a queue; write mode=queue to its config first");
 }
 
 int be_group_check_empty(struct host *host, struct be_group *bg, struct be_why *why)

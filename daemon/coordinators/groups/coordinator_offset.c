@@ -93,16 +93,13 @@ int coord_find_partition(struct coordinator *c, const char *topic, uint32_t part
 	if (!t || !topic_is_consumable(t)) {
 		const char *nearest = coord_nearest_topic(c, topic);
 
-		snprintf(why->text, sizeof(why->text), "no such topic: %.128s%s%s%s", topic,
-			 nearest ? " (did you mean \"" : "", nearest ? nearest : "",
-			 nearest ? "\"?)" : "");
-		return -ENOENT;
+		return why_fail(why, -ENOENT, "no such topic: %.128s%s%s%s", topic,
+				nearest ? " (did you mean \"" : "", nearest ? nearest : "",
+				nearest ? "\"?)" : "");
 	}
-	if (partition >= t->part_cnt) {
-		snprintf(why->text, sizeof(why->text), "%s has no partition %u: it has %u", topic,
-			 partition, t->part_cnt);
-		return -ENOENT;
-	}
+	if (partition >= t->part_cnt)
+		return why_fail(why, -ENOENT, "%s has no partition %u: it has %u", topic, partition,
+				t->part_cnt);
 	*ret = t->parts[partition];
 	return 0;
 }
@@ -249,11 +246,8 @@ int pending_store(struct coordinator *c, struct coord_group *g, struct pending *
 	}
 	if (!r && p->cnt)
 		r = coord_write_offsets(c, g, p->offsets, p->cnt);
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "the commit cannot be stored: %s",
-			 log_errno_name(r));
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "the commit cannot be stored: %s", log_errno_name(r));
 	for (uint32_t i = 0; i < p->cnt; i++) {
 		c->commits += p->offsets[i].offset >= 0;
 		g->commits += p->offsets[i].offset >= 0;
@@ -295,10 +289,8 @@ static int write_offset(struct coordinator *c, struct coord_group *g,
 	struct commit_line l = { 0 };
 	int r = offset_line_parse(text, len, &l, sentence);
 
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "%s", sentence);
 	snprintf(l.topic, sizeof(l.topic), "%s", t->name);
 	l.partition = partition;
 	r = pending_put_line(c, g, NULL, &l, &p, why);
@@ -384,18 +376,16 @@ static int seek_line(struct coordinator *c, struct coord_group *g, int32_t tgid,
 		char sentence[REQUEST_SENTENCE_LEN];
 
 		r = seek_refuse(lines, l, POSITION_FORM, sentence);
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-		return r;
+		return why_fail(why, r, "%s", sentence);
 	}
 	position_fix(&pos, c->host->now_ms);
 	to = l->has_partition ? from + 1 : t->part_cnt;
 	p->seek_cnt += to - from;
-	if (p->seek_cnt > SEEKS_A_WRITE) {
-		snprintf(why->text, sizeof(why->text),
-			 "one write can seek in at most %u partitions, summed over its lines",
-			 SEEKS_A_WRITE);
-		return -EINVAL;
-	}
+	if (p->seek_cnt > SEEKS_A_WRITE)
+		return why_fail(
+			why, -EINVAL,
+			"one write can seek in at most %u partitions, summed over its lines",
+			SEEKS_A_WRITE);
 	for (uint32_t i = from; !r && i < to; i++)
 		r = check_seek(g, tgid, t->parts[i], why);
 	for (uint32_t i = from; !r && i < to; i++)
@@ -516,12 +506,10 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
 		return part_may_lack(*ret) ? -EALREADY : -EINVAL;
 	}
 	o = group_offset_find(g->core, (*ret)->topic->id, l->partition);
-	if (group_offset_reaches(o, l->offset + 1)) {
-		snprintf(why->text, sizeof(why->text),
-			 "the record is already processed: offset %lld is committed",
-			 (long long)o->offset);
-		return -ESTALE;
-	}
+	if (group_offset_reaches(o, l->offset + 1))
+		return why_fail(why, -ESTALE,
+				"the record is already processed: offset %lld is committed",
+				(long long)o->offset);
 	who = coord_who_of(coord_member_of(g, caller->tgid, *ret));
 	r = group_check_commit(g->core, &who, (*ret)->topic->id, l->partition, l->offset + 1,
 			       sentence);
@@ -548,14 +536,10 @@ static int write_reject(struct coordinator *c, struct coord_group *g,
 	r = reject_line_next(&lines, &l, sentence);
 	if (!r)
 		return 0;
-	if (r > 0 && reject_line_next(&lines, &more, sentence)) {
-		snprintf(why->text, sizeof(why->text), "one write can reject only one record");
-		return -EINVAL;
-	}
-	if (r < 0) {
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
-		return r;
-	}
+	if (r > 0 && reject_line_next(&lines, &more, sentence))
+		return why_fail(why, -EINVAL, "one write can reject only one record");
+	if (r < 0)
+		return why_fail(why, r, "%s", sentence);
 	r = check_reject(c, g, caller, &l, &p, why);
 	if (r)
 		return r;
@@ -581,10 +565,8 @@ int coord_begin_write(struct coordinator *c, struct coord_group *g, struct be_wh
 {
 	int r;
 
-	if (g->be.deleted) {
-		snprintf(why->text, sizeof(why->text), "the group was deleted");
-		return -ESTALE;
-	}
+	if (g->be.deleted)
+		return why_fail(why, -ESTALE, "the group was deleted");
 	r = coord_refuse_away(c, g, why);
 	if (r)
 		return r;

@@ -7,17 +7,14 @@
 static int check_line(struct coordinator *c, struct coord_group *g, const struct commit_line *l,
 		      struct pending *p, struct be_why *why)
 {
-	if (l->offset < 0) {
-		snprintf(why->text, sizeof(why->text),
-			 "a transaction must commit an offset, not -");
-		return -EINVAL;
-	}
+	if (l->offset < 0)
+		return why_fail(why, -EINVAL, "a transaction must commit an offset, not -");
 	if (l->has_words || !group_member_cnt(g->core))
 		return pending_put_line(c, g, NULL, l, p, why);
-	snprintf(why->text, sizeof(why->text),
-		 "the group has members (%u), so a transaction must give member= and generation=",
-		 group_member_cnt(g->core));
-	return -ESTALE;
+	return why_fail(
+		why, -ESTALE,
+		"the group has members (%u), so a transaction must give member= and generation=",
+		group_member_cnt(g->core));
 }
 
 static int encode(const struct pending *p, struct buf *out)

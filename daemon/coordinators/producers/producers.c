@@ -232,11 +232,9 @@ static int admit_session(struct producers *all, uint64_t *session, struct be_why
 	if (!all->host->cluster)
 		all->session = MAX(all->session, (uint64_t)all->host->now_ms << 10);
 	*session &= ~BE_SESSION_UNTRUSTED;
-	if (!is_trusted && *session > all->session) {
-		snprintf(why->text, sizeof(why->text),
-			 "the producer's session is unknown: reopen the file");
-		return -EBADMSG;
-	}
+	if (!is_trusted && *session > all->session)
+		return why_fail(why, -EBADMSG,
+				"the producer's session is unknown: reopen the file");
 	all->session = MAX(all->session, *session);
 	return 0;
 }
@@ -253,12 +251,11 @@ int be_producer_open(struct host *host, struct be_topic *t, const char *name, bo
 		return r;
 	/* In every other directory, this suffix takes records as JSON. */
 	if (writes && !(session & ~BE_SESSION_UNTRUSTED) && !(p && p->be.size) &&
-	    producer_ends_in(name, ".jsonl")) {
-		snprintf(why->text, sizeof(why->text),
-			 "a new producer cannot end in .jsonl: omit that suffix to store each "
-			 "line as a value, or use .json to write records as JSON");
-		return -EINVAL;
-	}
+	    producer_ends_in(name, ".jsonl"))
+		return why_fail(
+			why, -EINVAL,
+			"a new producer cannot end in .jsonl: omit that suffix to store each "
+			"line as a value, or use .json to write records as JSON");
 	/* __transaction_state is created for the first writer. */
 	if (writes && !host_topic_find(host, tenure_topic_name(&all->tenure)))
 		return -EINPROGRESS;
@@ -419,27 +416,23 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 
 	if (r)
 		return r;
-	if (session != be->session) {
-		snprintf(why->text, sizeof(why->text),
-			 "fenced: another process has opened this producer for writing");
-		return -ESTALE;
-	}
-	if (producer_take(be->size, pos, len, &known)) {
-		snprintf(why->text, sizeof(why->text),
-			 "the write at position %llu would leave a gap: only %llu bytes have been "
-			 "received",
-			 (unsigned long long)pos, (unsigned long long)be->size);
-		return -EINVAL;
-	}
+	if (session != be->session)
+		return why_fail(why, -ESTALE,
+				"fenced: another process has opened this producer for writing");
+	if (producer_take(be->size, pos, len, &known))
+		return why_fail(
+			why, -EINVAL,
+			"the write at position %llu would leave a gap: only %llu bytes have been "
+			"received",
+			(unsigned long long)pos, (unsigned long long)be->size);
 	/* Do not compare the bytes that earlier steps of this same write have stored. */
 	old = pos + len == p->new_to ? (size_t)(MAX(p->new_from, pos) - pos) : known;
-	if (old && producers_differ(p, pos, data, MIN(old, known))) {
-		snprintf(why->text, sizeof(why->text),
-			 "the data differs from the bytes already stored from position %llu; a "
-			 "different file needs a new ID",
-			 (unsigned long long)pos);
-		return -EINVAL;
-	}
+	if (old && producers_differ(p, pos, data, MIN(old, known)))
+		return why_fail(
+			why, -EINVAL,
+			"the data differs from the bytes already stored from position %llu; a "
+			"different file needs a new ID",
+			(unsigned long long)pos);
 	*ret_known = known;
 	return 0;
 }
@@ -506,11 +499,8 @@ int producers_delete(struct producers *all, struct producer *p, const struct pro
 {
 	int r;
 
-	if (p->be.file_cnt > (p == opened)) {
-		snprintf(why->text, sizeof(why->text),
-			 "the producer's file is open: stop its writer first");
-		return -EBUSY;
-	}
+	if (p->be.file_cnt > (p == opened))
+		return why_fail(why, -EBUSY, "the producer's file is open: stop its writer first");
 	r = p->is_stored ? producers_write_record(all, p, true) : 0;
 	if (r)
 		return r;

@@ -31,8 +31,7 @@ static int check_writable(const struct be_topic *t, struct be_why *why)
 {
 	if (!t->is_mirror)
 		return 0;
-	snprintf(why->text, sizeof(why->text), MIRROR_TEXT);
-	return -EROFS;
+	return why_fail(why, -EROFS, MIRROR_TEXT);
 }
 
 int producers_admit(struct producer *p, struct be_why *why)
@@ -47,12 +46,12 @@ int producers_admit(struct producer *p, struct be_why *why)
 			(struct producer_origin){ .is_set = t->demotion, .demotion = t->demotion };
 		return 0;
 	}
-	snprintf(why->text, sizeof(why->text),
-		 "the topic may have mirrored lines of this producer: find how many bytes of its "
-		 "input the topic has (0 for a new producer), and write \"start BYTES\" to "
-		 "%.200s" PRODUCER_CONTROL_OPTION,
-		 p->name);
-	return -EPERM;
+	return why_fail(
+		why, -EPERM,
+		"the topic may have mirrored lines of this producer: find how many bytes of its "
+		"input the topic has (0 for a new producer), and write \"start BYTES\" to "
+		"%.200s" PRODUCER_CONTROL_OPTION,
+		p->name);
 }
 
 int producers_start_at(struct producers *all, const struct producer *opened, uint64_t pos,
@@ -66,12 +65,11 @@ int producers_start_at(struct producers *all, const struct producer *opened, uin
 	/* A retried request finds its own result. */
 	if (r || (old && has_position(old) && old->is_stored && old->be.size == pos))
 		return r;
-	if (old && has_position(old) && old->be.size) {
-		snprintf(why->text, sizeof(why->text),
-			 "the producer already has the size %llu: to move it, delete it first",
-			 (unsigned long long)old->be.size);
-		return -EEXIST;
-	}
+	if (old && has_position(old) && old->be.size)
+		return why_fail(
+			why, -EEXIST,
+			"the producer already has the size %llu: to move it, delete it first",
+			(unsigned long long)old->be.size);
 	r = old ? producers_delete(all, old, opened, why) : 0;
 	if (r)
 		return r;

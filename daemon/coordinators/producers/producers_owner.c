@@ -29,9 +29,7 @@ int producers_own(const struct producers *all, struct be_why *why)
 {
 	if (tenure_is_held(&all->tenure))
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "no broker is the producer coordinator; retry later");
-	return -EHOSTUNREACH;
+	return why_fail(why, -EHOSTUNREACH, "no broker is the producer coordinator; retry later");
 }
 
 /* ---- Steps ---- */

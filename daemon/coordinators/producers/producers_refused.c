@@ -141,9 +141,8 @@ int producers_next_lines(struct producers *all, struct producer *p, const char *
 	}
 	if (!has_long(p, data, len))
 		return producers_check_memory(p, data, len, why);
-	snprintf(why->text, sizeof(why->text), "a line is longer than max.message.bytes, %u",
-		 p->topic->max_message_bytes);
-	return -EMSGSIZE;
+	return why_fail(why, -EMSGSIZE, "a line is longer than max.message.bytes, %u",
+			p->topic->max_message_bytes);
 }
 
 /* ---- Skipping ---- */

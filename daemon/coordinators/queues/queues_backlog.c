@@ -25,12 +25,10 @@ static int prepare(struct coordinator *c, struct coord_group *g, struct be_parti
 
 	if (r)
 		return r;
-	if (part_state(p) != PART_ONLINE) {
-		snprintf(why->text, sizeof(why->text),
-			 "cannot read the backlog, because partition %u has the state %s",
-			 p->number, part_state_name(part_state(p)));
-		return -EHOSTUNREACH;
-	}
+	if (part_state(p) != PART_ONLINE)
+		return why_fail(why, -EHOSTUNREACH,
+				"cannot read the backlog, because partition %u has the state %s",
+				p->number, part_state_name(part_state(p)));
 	if (!part_is_current(p))
 		return -EBUSY;
 	return coord_check_commit(c, g, p) == -EAGAIN ? -EAGAIN : coord_wait_held(c, g);

@@ -39,11 +39,9 @@ static int worker_attach(struct be_worker *w, struct be_why *why)
 				   t->part_cnt * sizeof(struct coord_part), "groups", why))
 		return -ENOMEM;
 	r = f && f->has_had_worker ? 0 : coord_begin_topic(q->c, q->g, t);
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "cannot store the queue's start offsets: %s",
-			 log_errno_name(r));
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "cannot store the queue's start offsets: %s",
+				log_errno_name(r));
 	w->feed = f = feed_get(q, t);
 	for (uint32_t i = 0; !f->has_had_worker && i < f->part_cnt; i++)
 		qpart_wake_up(f->parts[i]);

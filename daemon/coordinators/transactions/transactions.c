@@ -196,16 +196,13 @@ int be_txn_create(struct host *host, const char *name, const struct be_caller *c
 
 	if (!all)
 		return -EHOSTUNREACH;
-	if (r) {
-		snprintf(why->text, sizeof(why->text),
-			 "a transactional id must be 1 to %d characters from A-Z a-z 0-9 . _ -",
-			 TOPIC_NAME_MAX);
-		return r;
-	}
-	if (txn_find(all, name)) {
-		snprintf(why->text, sizeof(why->text), "the transactional id already exists");
-		return -EEXIST;
-	}
+	if (r)
+		return why_fail(
+			why, r,
+			"a transactional id must be 1 to %d characters from A-Z a-z 0-9 . _ -",
+			TOPIC_NAME_MAX);
+	if (txn_find(all, name))
+		return why_fail(why, -EEXIST, "the transactional id already exists");
 	if (!all->is_away && !host_topic_find(host, all->shards->mode->topic))
 		return -EINPROGRESS;
 	return txn_create(all, name, c, mode, &id);
@@ -216,22 +213,17 @@ int be_txn_delete(struct host *host, struct be_transaction *t, const struct be_c
 {
 	struct txn_id *id = t->session ? NULL : txn_id_of(t);
 
-	if (id && txn_producer_is_open(id)) {
-		snprintf(
-			why->text, sizeof(why->text),
+	if (id && txn_producer_is_open(id))
+		return why_fail(
+			why, -EBUSY,
 			"the transactional id is in use: a Kafka producer has an open transaction");
-		return -EBUSY;
-	}
-	if (id && id->commit_cnt) {
-		snprintf(why->text, sizeof(why->text),
-			 "the transactional id is in use: its last commit is not complete");
-		return -EBUSY;
-	}
-	if (!id || id->session) {
-		snprintf(why->text, sizeof(why->text),
-			 "the transactional id is in use: a process has its control file open");
-		return -EBUSY;
-	}
+	if (id && id->commit_cnt)
+		return why_fail(why, -EBUSY,
+				"the transactional id is in use: its last commit is not complete");
+	if (!id || id->session)
+		return why_fail(
+			why, -EBUSY,
+			"the transactional id is in use: a process has its control file open");
 	if (host_check_caller(host, c, ACL_OBJECT(ACL_TRANSACTIONAL_ID, t), ACL_DELETE, MAY_OWN,
 			      why))
 		return -EACCES;
@@ -358,11 +350,9 @@ static int begins(struct transactions *all, struct be_transaction *t, const stru
 	struct txn_id *id;
 	int r;
 
-	if (t->session) {
-		snprintf(why->text, sizeof(why->text),
-			 "to start a session, open ID/control instead of ID@N/control");
-		return -EPERM;
-	}
+	if (t->session)
+		return why_fail(why, -EPERM,
+				"to start a session, open ID/control instead of ID@N/control");
 	id = txn_id_of(t);
 	if (id->commit_cnt)
 		return -EINPROGRESS;
@@ -388,11 +378,10 @@ int be_txn_open(struct be_transaction *t, const struct be_caller *c, bool is_new
 	}
 	if (is_new)
 		return begins(txn_shard_of(t), t, c, ret, why);
-	if (!s || !s->id) {
-		snprintf(why->text, sizeof(why->text),
-			 "no active session: open the id's control file read-write to start one");
-		return -ESTALE;
-	}
+	if (!s || !s->id)
+		return why_fail(
+			why, -ESTALE,
+			"no active session: open the id's control file read-write to start one");
 	if (!t->session && !session_descends(c->tgid, s->be.tgid)) {
 		if (session_is_hidden(c->tgid) || session_is_hidden(s->be.tgid))
 			snprintf(why->text, sizeof(why->text),
@@ -463,12 +452,11 @@ void txn_clear(struct transactions *all)
 /* Fails if the session has ended, or if its transaction was aborted without the client asking. */
 static int check_session(const struct txn_session *s, struct be_why *why)
 {
-	if (!s->id) {
-		snprintf(why->text, sizeof(why->text),
-			 "the session has ended: its control file was closed, or another process "
-			 "opened it");
-		return -ESTALE;
-	}
+	if (!s->id)
+		return why_fail(
+			why, -ESTALE,
+			"the session has ended: its control file was closed, or another process "
+			"opened it");
 	if (s->err)
 		snprintf(why->text, sizeof(why->text), "%s", s->why);
 	return s->err;
@@ -481,10 +469,9 @@ int be_txn_check(struct be_transaction *t, struct be_why *why)
 
 	if (r || s->state == TXN_OPEN)
 		return r;
-	snprintf(why->text, sizeof(why->text), "%s",
-		 s->state == TXN_NONE ? "no transaction has begun: write begin to control"
-				      : "the transaction is being committed");
-	return -EINVAL;
+	return why_fail(why, -EINVAL, "%s",
+			s->state == TXN_NONE ? "no transaction has begun: write begin to control"
+					     : "the transaction is being committed");
 }
 
 int be_txn_begin(struct be_transaction *t, int64_t timeout_ms, struct be_why *why)
@@ -496,18 +483,15 @@ int be_txn_begin(struct be_transaction *t, int64_t timeout_ms, struct be_why *wh
 
 	if (!s->id)
 		return check_session(s, why);
-	if (s->state != TXN_NONE) {
-		snprintf(why->text, sizeof(why->text),
-			 "a transaction is already open: commit or abort it first");
-		return -EINVAL;
-	}
-	if (timeout_ms > max_ms) {
-		snprintf(why->text, sizeof(why->text),
-			 "timeout.ms=%lld is more than the broker's transaction.max.timeout.ms, "
-			 "%lld",
-			 (long long)timeout_ms, (long long)max_ms);
-		return -EINVAL;
-	}
+	if (s->state != TXN_NONE)
+		return why_fail(why, -EINVAL,
+				"a transaction is already open: commit or abort it first");
+	if (timeout_ms > max_ms)
+		return why_fail(
+			why, -EINVAL,
+			"timeout.ms=%lld is more than the broker's transaction.max.timeout.ms, "
+			"%lld",
+			(long long)timeout_ms, (long long)max_ms);
 	r = txn_clear_outcome(all, s->id);
 	if (r)
 		return r;
@@ -599,10 +583,8 @@ int be_txn_abort(struct be_transaction *t, const struct be_caller *c, bool by_ot
 					 "abort was written to its control file");
 	if (!s || s->state == TXN_NONE)
 		return 0;
-	if (s->state == TXN_COMMITTING) {
-		snprintf(why->text, sizeof(why->text), "the transaction is being committed");
-		return -EBUSY;
-	}
+	if (s->state == TXN_COMMITTING)
+		return why_fail(why, -EBUSY, "the transaction is being committed");
 	if (!by_other) {
 		txn_drop(all, s);
 		return 0;

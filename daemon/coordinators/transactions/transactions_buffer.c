@@ -48,18 +48,14 @@ static int check_room(const struct transactions *all, const struct txn_session *
 	if (!txn_quota_allows(all->shards, s->be.uid, more, why))
 		return -ENOBUFS;
 	if (!tally_has_room(&all->shards->bytes, s->be.uid, more,
-			    (uint64_t)all->host->options->config.transaction_bytes)) {
-		snprintf(why->text, sizeof(why->text),
-			 "uncommitted data exceeds transaction.buffer.bytes, %lld",
-			 (long long)all->host->options->config.transaction_bytes);
-		return -ENOBUFS;
-	}
-	if (s->be.bytes + more > SCALED(all->shards->mode->bytes_max)) {
-		snprintf(why->text, sizeof(why->text),
-			 "a transaction in a cluster is limited to %llu bytes",
-			 (unsigned long long)all->shards->mode->bytes_max);
-		return -ENOBUFS;
-	}
+			    (uint64_t)all->host->options->config.transaction_bytes))
+		return why_fail(why, -ENOBUFS,
+				"uncommitted data exceeds transaction.buffer.bytes, %lld",
+				(long long)all->host->options->config.transaction_bytes);
+	if (s->be.bytes + more > SCALED(all->shards->mode->bytes_max))
+		return why_fail(why, -ENOBUFS,
+				"a transaction in a cluster is limited to %llu bytes",
+				(unsigned long long)all->shards->mode->bytes_max);
 	return 0;
 }
 
@@ -145,10 +141,9 @@ static int check_len(const struct record *recs, const struct iovec *iov, int iov
 		*ret += iov[i].iov_len;
 	if (*ret <= SCALED(CLIENT_BATCH_MAX))
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "these records would take %llu bytes in the log; write fewer at a time",
-		 (unsigned long long)*ret);
-	return -EMSGSIZE;
+	return why_fail(why, -EMSGSIZE,
+			"these records would take %llu bytes in the log; write fewer at a time",
+			(unsigned long long)*ret);
 }
 
 static int append(struct be_transaction *t, struct be_partition *p, const struct record *recs,

@@ -60,14 +60,10 @@ static int prepare_part(struct transactions *all, const char *name, struct txn_p
 						 (const char *)p->lines.data, p->lines.len,
 						 &p->value, &p->cnt, why);
 	}
-	if (topic_is_gone(p->topic)) {
-		snprintf(why->text, sizeof(why->text), "the topic %s was deleted", p->topic->name);
-		return -ESTALE;
-	}
-	if (p->topic->is_mirror) {
-		snprintf(why->text, sizeof(why->text), MIRROR_TEXT);
-		return -EROFS;
-	}
+	if (topic_is_gone(p->topic))
+		return why_fail(why, -ESTALE, "the topic %s was deleted", p->topic->name);
+	if (p->topic->is_mirror)
+		return why_fail(why, -EROFS, MIRROR_TEXT);
 	/* The commit needs an end offset, but a stale one will do. */
 	return (part_has_ends(p->part) ? 0 : part_open(p->part, why)) ?: part_check(p->part, why);
 }

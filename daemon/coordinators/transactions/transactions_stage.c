@@ -558,11 +558,8 @@ static int find_place(struct transactions *all, const struct txn_client *c, stru
 		return r;
 	*ret = (struct place){ .batch = txn_batch_of(u->part, u->sequence, u->cnt) };
 	ret->lane = stage_lane(st, t->id, u->part->number);
-	if (ret->lane && ret->lane->life != t->life) {
-		snprintf(why->text, sizeof(why->text),
-			 "the topic was deleted during the transaction");
-		return -ECONNABORTED;
-	}
+	if (ret->lane && ret->lane->life != t->life)
+		return why_fail(why, -ECONNABORTED, "the topic was deleted during the transaction");
 	r = ret->lane ? txn_sequences_get(&st->id->producer->sequences, &ret->batch, 0,
 					  &ret->sequence)
 		      : -ENOMEM;

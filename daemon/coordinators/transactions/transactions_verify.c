@@ -235,9 +235,8 @@ static int check_still_missing(const struct txn_stage *st, struct be_why *why)
 	free(c.is_readable);
 	if (r || cnt <= st->loaded_cnt)
 		return r;
-	snprintf(why->text, sizeof(why->text),
-		 "staged batches are readable again: reload or restart this broker instead");
-	return -EBUSY;
+	return why_fail(why, -EBUSY,
+			"staged batches are readable again: reload or restart this broker instead");
 }
 
 int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid, bool applies,
@@ -246,13 +245,12 @@ int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid,
 	struct transactions *all = transactions_for(host, name);
 	bool has_any = false;
 
-	if (!all || all->is_away) {
-		snprintf(why->text, sizeof(why->text),
-			 "this broker does not coordinate the transactional ID %.200s; use the "
-			 "broker that reports the stopped commit in errors",
-			 name);
-		return -ENOENT;
-	}
+	if (!all || all->is_away)
+		return why_fail(
+			why, -ENOENT,
+			"this broker does not coordinate the transactional ID %.200s; use the "
+			"broker that reports the stopped commit in errors",
+			name);
 	LIST_FOREACH(pos, &all->stages.commits) {
 		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 		int r;
@@ -277,7 +275,5 @@ int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid,
 	}
 	if (has_any)
 		return 0;
-	snprintf(why->text, sizeof(why->text), "the transactional ID %.250s has no stopped commit",
-		 name);
-	return -ENOENT;
+	return why_fail(why, -ENOENT, "the transactional ID %.250s has no stopped commit", name);
 }

@@ -321,8 +321,8 @@ static int check(const struct access *a, struct cursor changes, char ret_message
 		cnt += !is_removal && !acls_has(a, &rule);
 	if (changes.err || cnt <= ACL_CNT_MAX)
 		return changes.err;
-	sentence_refuse(ret_message, "a cluster can have at most %u ACLs", ACL_CNT_MAX);
-	return -ENOSPC;
+	return sentence_fail(ret_message, -ENOSPC, "a cluster can have at most %u ACLs",
+			     ACL_CNT_MAX);
 }
 
 static struct pattern *add_pattern(struct acls *t, const struct acl_rule *rule)

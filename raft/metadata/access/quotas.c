@@ -267,8 +267,8 @@ static int check(const struct access *a, struct cursor changes, char ret_message
 	}
 	if (changes.err || cnt <= QUOTA_CNT_MAX)
 		return changes.err;
-	sentence_refuse(ret_message, "the limit of %u quotas has been reached", QUOTA_CNT_MAX);
-	return -ENOSPC;
+	return sentence_fail(ret_message, -ENOSPC, "the limit of %u quotas has been reached",
+			     QUOTA_CNT_MAX);
 }
 
 static struct quota *insert(struct quotas *all, uint32_t idx, const struct quota_name *entity)

@@ -103,10 +103,10 @@ static int check(const struct access *a, struct cursor changes, char ret_message
 			return -EBADMSG;
 	if (changes.err || cnt <= REMOVED_USERS_MAX)
 		return changes.err;
-	sentence_refuse(ret_message,
-			"the limit of %u removed users is reached; remove the credentials instead",
-			REMOVED_USERS_MAX);
-	return -ENOSPC;
+	return sentence_fail(
+		ret_message, -ENOSPC,
+		"the limit of %u removed users is reached; remove the credentials instead",
+		REMOVED_USERS_MAX);
 }
 
 static void apply(struct access *a, struct cursor changes)

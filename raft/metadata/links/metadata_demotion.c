@@ -42,26 +42,20 @@ int metadata_check_demotion(const struct metadata *md, const struct metadata_lin
 {
 	if (c->data.len % 32)
 		return sentence_refuse(ret_message, "malformed list of topics");
-	if (l->state != LINK_RUNNING || !*l->source || !word_is(c->text, l->source)) {
-		sentence_refuse(ret_message, "link %s is not running, or has another source",
-				l->name);
-		return -EBUSY;
-	}
+	if (l->state != LINK_RUNNING || !*l->source || !word_is(c->text, l->source))
+		return sentence_fail(ret_message, -EBUSY,
+				     "link %s is not running, or has another source", l->name);
 	for (size_t pos = 0; pos < c->data.len; pos += 32) {
 		const struct metadata_topic *t =
 			metadata_catalog_live_topic(md, (const uint8_t *)c->data.text + pos);
 
-		if (!t || t->is_internal) {
-			sentence_refuse(ret_message, "the topic no longer exists");
-			return -ENOENT;
-		}
+		if (!t || t->is_internal)
+			return sentence_fail(ret_message, -ENOENT, "the topic no longer exists");
 		if (t->mirror && t->mirror->state != MIRROR_RELEASED &&
 		    (t->mirror->link != l->serial ||
-		     memcmp(t->mirror->source_id, c->data.text + pos + 16, 16) != 0)) {
-			sentence_refuse(ret_message, "topic %s is a mirror of another topic",
-					t->name);
-			return -EBUSY;
-		}
+		     memcmp(t->mirror->source_id, c->data.text + pos + 16, 16) != 0))
+			return sentence_fail(ret_message, -EBUSY,
+					     "topic %s is a mirror of another topic", t->name);
 	}
 	return 0;
 }
@@ -77,8 +71,7 @@ int metadata_check_saving(const struct metadata *md, const struct metadata_cmd *
 	if (metadata_is_mirror_of(t, cmd->link.serial) && mirror_needs_saving(md, t) &&
 	    t->partition_cnt == cmd->partition_cnt)
 		return 0;
-	sentence_refuse(ret_message, "the topic has changed in the meantime");
-	return -EAGAIN;
+	return sentence_fail(ret_message, -EAGAIN, "the topic has changed in the meantime");
 }
 
 /* ---- Changes ---- */

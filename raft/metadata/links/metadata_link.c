@@ -73,21 +73,17 @@ static int check_create(const struct metadata *md, const char *name, char ret_me
 {
 	int err = topic_name_check(name);
 
-	if (err) {
-		sentence_refuse(
-			ret_message,
+	if (err)
+		return sentence_fail(
+			ret_message, err,
 			"a link name must have 1 to %d letters, digits, \".\", \"_\" or \"-\"",
 			TOPIC_NAME_MAX);
-		return err;
-	}
-	if (metadata_find_link(md, name)) {
-		sentence_refuse(ret_message, "link %s exists", name);
-		return -EEXIST;
-	}
+	if (metadata_find_link(md, name))
+		return sentence_fail(ret_message, -EEXIST, "link %s exists", name);
 	if (md->link_cnt < LINK_CNT_MAX)
 		return 0;
-	sentence_refuse(ret_message, "the limit of %u links has been reached", LINK_CNT_MAX);
-	return -ENOSPC;
+	return sentence_fail(ret_message, -ENOSPC, "the limit of %u links has been reached",
+			     LINK_CNT_MAX);
 }
 
 /* Returns a mirror of the link, or with `or_released` also a former one. */
@@ -111,11 +107,11 @@ static int check_delete(const struct metadata *md, const struct metadata_link *l
 
 	if (!t)
 		return 0;
-	sentence_refuse(ret_message,
-			"topic %s is a mirror of this link: promote it, fail it over, or pause the "
-			"link and delete it",
-			t->name);
-	return -EBUSY;
+	return sentence_fail(
+		ret_message, -EBUSY,
+		"topic %s is a mirror of this link: promote it, fail it over, or pause the "
+		"link and delete it",
+		t->name);
 }
 
 static int check_version(const struct metadata_link *l, const struct link_change *c,
@@ -125,8 +121,8 @@ static int check_version(const struct metadata_link *l, const struct link_change
 		return sentence_refuse(ret_message, "the source has no valid cluster ID");
 	if (c->id == l->version && (c->action != LINK_PIN || !*l->source))
 		return 0;
-	sentence_refuse(ret_message, "the link's settings have changed in the meantime; try again");
-	return -EAGAIN;
+	return sentence_fail(ret_message, -EAGAIN,
+			     "the link's settings have changed in the meantime; try again");
 }
 
 static int check_state(const struct metadata *md, const struct metadata_link *l,
@@ -142,12 +138,10 @@ static int check_begin(const struct metadata *md, const struct metadata_link *l,
 {
 	if (c->kind == JOB_NONE || c->kind >= JOB_KIND_CNT)
 		return sentence_refuse(ret_message, "no such command of a link");
-	if (l->job.err == -EINPROGRESS && c->kind != JOB_FAILOVER) {
-		sentence_refuse(ret_message,
-				"%s is still running: wait for its report, or write cancel",
-				link_job_name(l->job.kind));
-		return -EBUSY;
-	}
+	if (l->job.err == -EINPROGRESS && c->kind != JOB_FAILOVER)
+		return sentence_fail(ret_message, -EBUSY,
+				     "%s is still running: wait for its report, or write cancel",
+				     link_job_name(l->job.kind));
 	if (c->kind == JOB_DEMOTE && metadata_ids_ascend(c->data))
 		return 0;
 	/* A command may be repeated if its outcome was unknown. */
@@ -161,8 +155,7 @@ static int check_job(const struct metadata_link *l, const struct link_change *c,
 		return sentence_refuse(ret_message, "malformed result of a command");
 	if (l->job.id == c->id && l->job.err == -EINPROGRESS)
 		return 0;
-	sentence_refuse(ret_message, "the command has already ended");
-	return -ESTALE;
+	return sentence_fail(ret_message, -ESTALE, "the command has already ended");
 }
 
 static int check_marks(struct word data, char ret_message[SENTENCE_MAX])
@@ -182,10 +175,8 @@ int metadata_check_link(const struct metadata *md, const struct metadata_cmd *cm
 	const struct link_change *c = &cmd->link;
 	const struct metadata_link *l = metadata_link_of(md, c->serial);
 
-	if (c->action != LINK_CREATE && !l) {
-		sentence_refuse(ret_message, "the link no longer exists");
-		return -ESTALE;
-	}
+	if (c->action != LINK_CREATE && !l)
+		return sentence_fail(ret_message, -ESTALE, "the link no longer exists");
 	switch (c->action) {
 	case LINK_CREATE:
 		return check_create(md, cmd->name, ret_message);

@@ -40,8 +40,7 @@ int metadata_check_new_mirror(const struct metadata *md, const struct metadata_c
 		return sentence_refuse(ret_message, "malformed description of a mirror");
 	if (l && l->state == LINK_RUNNING && *l->source && l->version == cmd->link.id)
 		return 0;
-	sentence_refuse(ret_message, "the link has changed in the meantime");
-	return -EAGAIN;
+	return sentence_fail(ret_message, -EAGAIN, "the link has changed in the meantime");
 }
 
 int metadata_check_mirror_change(const struct metadata *md, const struct metadata_cmd *cmd,
@@ -55,9 +54,9 @@ int metadata_check_mirror_change(const struct metadata *md, const struct metadat
 	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++) {
 		if (c->setting != TOPIC_NUM_PARTITIONS || c->num == t->partition_cnt)
 			continue;
-		sentence_refuse(ret_message,
-				"topic %s is a mirror: add the partitions on the source", t->name);
-		return -EPERM;
+		return sentence_fail(ret_message, -EPERM,
+				     "topic %s is a mirror: add the partitions on the source",
+				     t->name);
 	}
 	return 0;
 }
@@ -107,10 +106,8 @@ int metadata_check_mirrors(const struct metadata *md, const struct metadata_link
 		const struct metadata_topic *t =
 			metadata_catalog_live_topic(md, (const uint8_t *)ids.text + pos);
 
-		if (!t) {
-			sentence_refuse(ret_message, "the topic no longer exists");
-			return -ENOENT;
-		}
+		if (!t)
+			return sentence_fail(ret_message, -ENOENT, "the topic no longer exists");
 		if (!t->mirror || t->mirror->link != l->serial ||
 		    !(may_be_released || mirror_is_importing(t->mirror)))
 			return sentence_refuse(ret_message, "topic %s is not a mirror of link %s",
