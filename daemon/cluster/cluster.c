@@ -538,7 +538,7 @@ static void send_proposal(void *ctx, uint32_t node, const void *cmd, size_t len)
 {
 	struct cluster *c = ctx;
 
-	wire_put_propose(&c->out);
+	wire_put_kind(&c->out, WIRE_PROPOSE);
 	buf_put(&c->out, cmd, len);
 	cluster_send(c, node);
 }

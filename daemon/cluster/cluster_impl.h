@@ -220,7 +220,8 @@ struct cluster {
 	int64_t everywhere_ms; /* when `everywhere` was last broadcast */
 	uint64_t elections, sessions_lost, internal_elections; /* counters for metrics */
 	struct buf out;
-	struct buf changes; /* ISR changes to propose, as struct metadata_insync */
+	struct wire_partition out_part; /* the partition that `out` is about */
+	struct buf changes;		/* ISR changes to propose, as struct metadata_insync */
 	struct wire_message in;
 	/* cluster_compress.c */
 	struct codec_queue compressing, expanding;

@@ -34,7 +34,7 @@ static void announce(struct cluster *c, uint32_t node)
 {
 	const struct kafka_place *own = &c->host->kafka;
 
-	wire_put_kafka(&c->out);
+	wire_put_kind(&c->out, WIRE_KAFKA);
 	buf_put_str(&c->out, own->address);
 	if (*own->listeners)
 		buf_printf(&c->out, " %s", own->listeners);

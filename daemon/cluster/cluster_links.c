@@ -177,7 +177,7 @@ static void send_heartbeats(struct cluster *c, bool has_changed)
 		     c->mono_ms - p->beat_ms <= interval_ms(c, p) - heartbeat_ms(c)))
 			continue;
 		p->beat_ms = c->mono_ms;
-		wire_put_links(&c->out);
+		wire_put_kind(&c->out, WIRE_LINKS);
 		cluster_send_direct(c, p->node, links.data, links.len);
 	}
 	buf_fini(&links);

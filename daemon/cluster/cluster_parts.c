@@ -25,20 +25,19 @@ static struct cluster *cluster_of(void *ctx)
 	return ((struct host *)ctx)->cluster;
 }
 
-static void put_partition(const struct be_partition *p, struct wire_partition *ret)
+static const struct wire_partition *address_of(struct cluster *c, const struct be_partition *p)
 {
-	memcpy(ret->topic_id, p->topic->id, 16);
-	ret->partition = p->number;
+	memcpy(c->out_part.topic_id, p->topic->id, 16);
+	c->out_part.partition = p->number;
+	return &c->out_part;
 }
 
 static void send_fetch(void *ctx, struct be_partition *p, uint32_t node,
 		       const struct replica_fetch *f)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_fetch(&c->out, &part, f);
+	wire_put_fetch(&c->out, address_of(c, p), f);
 	cluster_send(c, node);
 }
 
@@ -53,10 +52,8 @@ static void send_records(void *ctx, struct be_partition *p, uint32_t node,
 			 const struct replica_answer *a, const void *batches, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_records(&c->out, &part, a);
+	wire_put_records(&c->out, address_of(c, p), a);
 	compress_send(c, node, batches, len,
 		      compress_is_wanted(c, node, len) && is_plain(batches, len));
 }
@@ -65,10 +62,8 @@ static void send_append(void *ctx, struct be_partition *p, uint32_t node,
 			const struct append_head *h, const void *data, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_append(&c->out, &part, h);
+	wire_put_append(&c->out, address_of(c, p), h);
 	compress_send(c, node, data, len, !h->is_compressed && compress_is_wanted(c, node, len));
 }
 
@@ -76,10 +71,8 @@ static void send_append_response(void *ctx, struct be_partition *p, uint32_t nod
 				 const struct append_answer *a)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_appended(&c->out, &part, a);
+	wire_put_appended(&c->out, address_of(c, p), a);
 	cluster_send(c, node);
 }
 
@@ -90,7 +83,6 @@ static void send_log_end(void *ctx, struct be_partition *p, int32_t last_epoch, 
 		metadata_find_topic_id(metalog_state(c->host->meta), p->topic->id);
 	uint32_t node = quorum_controller(c->host->meta);
 	struct wire_claim claim = { .last_epoch = last_epoch, .end = end };
-	struct wire_partition part;
 
 	if (!mt || !mt->partitions || !node)
 		return;
@@ -99,8 +91,7 @@ static void send_log_end(void *ctx, struct be_partition *p, int32_t last_epoch, 
 		lead_on_claim(c, p, node, &claim);
 		return;
 	}
-	put_partition(p, &part);
-	wire_put_claim(&c->out, &part, &claim);
+	wire_put_claim(&c->out, address_of(c, p), &claim);
 	cluster_send(c, node);
 }
 
@@ -108,10 +99,8 @@ static void send_read_request(void *ctx, struct be_partition *p, uint32_t node,
 			      const struct look *l)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_look(&c->out, &part, l);
+	wire_put_look(&c->out, address_of(c, p), l);
 	cluster_send(c, node);
 }
 
@@ -119,40 +108,32 @@ static void send_read_response(void *ctx, struct be_partition *p, uint32_t node,
 			       const struct look_answer *a, const void *data, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_seen(&c->out, &part, a);
+	wire_put_seen(&c->out, address_of(c, p), a);
 	cluster_send_with(c, node, data, len);
 }
 
 static void send_trim(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_offset(&c->out, WIRE_TRIM, &part, offset);
+	wire_put_offset(&c->out, WIRE_TRIM, address_of(c, p), offset);
 	cluster_send(c, node);
 }
 
 static void send_trimmed(void *ctx, struct be_partition *p, uint32_t node, int64_t start)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_offset(&c->out, WIRE_TRIMMED, &part, start);
+	wire_put_offset(&c->out, WIRE_TRIMMED, address_of(c, p), start);
 	cluster_send(c, node);
 }
 
 static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_offset(&c->out, WIRE_LACK, &part, offset);
+	wire_put_offset(&c->out, WIRE_LACK, address_of(c, p), offset);
 	cluster_send(c, node);
 }
 
@@ -160,10 +141,8 @@ static void send_repair_response(void *ctx, struct be_partition *p, uint32_t nod
 				 const void *batches, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct wire_partition part;
 
-	put_partition(p, &part);
-	wire_put_mend(&c->out, &part);
+	wire_put_mend(&c->out, address_of(c, p));
 	cluster_send_with(c, node, batches, len);
 }
 
@@ -191,14 +170,12 @@ static void measure_move(const struct be_partition *p, const struct metadata_par
 static void broadcast_progress(struct cluster *c, struct be_partition *p,
 			       const struct metadata_partition *mp)
 {
-	struct wire_partition part;
 	struct wire_move m;
 
 	measure_move(p, mp, &m);
 	part_on_move(p, m.bytes, m.of_bytes);
-	put_partition(p, &part);
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
-		wire_put_move(&c->out, &part, &m);
+		wire_put_move(&c->out, address_of(c, p), &m);
 		cluster_send(c, c->peers[i].node);
 	}
 }

@@ -96,7 +96,7 @@ static void report_sizes(struct cluster *c, uint32_t node)
 	if (is_known && node == c->self.node) {
 		on_sizes(c, node, sizes.data, sizes.len);
 	} else if (is_known) {
-		wire_put_sizes(&c->out, WIRE_SIZES);
+		wire_put_kind(&c->out, WIRE_SIZES);
 		cluster_send_with(c, node, sizes.data, sizes.len);
 	}
 	buf_fini(&sizes);
@@ -155,7 +155,7 @@ bool plan_step(struct cluster *c, struct planning *p)
 		if (p->awaited[i] == c->self.node) {
 			report_sizes(c, c->self.node);
 		} else {
-			wire_put_sizes(&c->out, WIRE_ASK_SIZES);
+			wire_put_kind(&c->out, WIRE_ASK_SIZES);
 			cluster_send(c, p->awaited[i]);
 		}
 	}

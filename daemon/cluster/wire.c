@@ -176,11 +176,6 @@ static void get_raft(struct cursor *c, struct wire_message *ret)
 
 /* ---- Partitions ---- */
 
-void wire_put_propose(struct buf *b)
-{
-	buf_put_u8(b, WIRE_PROPOSE);
-}
-
 static void put_partition(struct buf *b, const struct wire_partition *p)
 {
 	buf_put(b, p->topic_id, 16);
@@ -189,10 +184,7 @@ static void put_partition(struct buf *b, const struct wire_partition *p)
 
 static void get_partition(struct cursor *c, struct wire_partition *ret)
 {
-	const void *id = cur_get(c, 16);
-
-	if (id)
-		memcpy(ret->topic_id, id, 16);
+	cur_copy(c, 16, ret->topic_id);
 	ret->partition = cur_get_le32(c);
 }
 
@@ -353,8 +345,6 @@ static void get_append(struct cursor *c, struct append_head *ret)
 
 void wire_put_appended(struct buf *b, const struct wire_partition *p, const struct append_answer *a)
 {
-	size_t len = strlen(a->sentence);
-
 	buf_put_u8(b, WIRE_APPENDED);
 	put_partition(b, p);
 	buf_put_le64(b, (uint64_t)a->sender);
@@ -363,26 +353,18 @@ void wire_put_appended(struct buf *b, const struct wire_partition *p, const stru
 	buf_put_le64(b, (uint64_t)a->offset);
 	buf_put_le64(b, (uint64_t)a->timestamp_ms);
 	buf_put_u8(b, a->is_stamped);
-	buf_put_u8(b, (uint8_t)len);
-	buf_put(b, a->sentence, len);
+	buf_put_word8(b, word_of(a->sentence));
 }
 
 static void get_appended(struct cursor *c, struct append_answer *ret)
 {
-	const void *sentence;
-	size_t len;
-
 	ret->sender = (int64_t)cur_get_le64(c);
 	ret->id = cur_get_le32(c);
 	ret->err = (int32_t)cur_get_le32(c);
 	ret->offset = (int64_t)cur_get_le64(c);
 	ret->timestamp_ms = (int64_t)cur_get_le64(c);
 	ret->is_stamped = cur_get_u8(c);
-	len = cur_get_u8(c);
-	sentence = cur_get(c, len);
-	if (sentence)
-		memcpy(ret->sentence, sentence, len);
-	ret->sentence[len] = '\0';
+	cur_copy_str(c, cur_get_u8(c), sizeof(ret->sentence) - 1, ret->sentence);
 	if (ret->err > 0 || ret->err < -4095)
 		c->err = -EBADMSG;
 }
@@ -452,8 +434,6 @@ void wire_put_look(struct buf *b, const struct wire_partition *p, const struct l
 
 void wire_put_seen(struct buf *b, const struct wire_partition *p, const struct look_answer *a)
 {
-	size_t len = strlen(a->sentence);
-
 	buf_put_u8(b, WIRE_SEEN);
 	put_partition(b, p);
 	buf_put_le64(b, a->id);
@@ -470,15 +450,11 @@ void wire_put_seen(struct buf *b, const struct wire_partition *p, const struct l
 	buf_put_le32(b, a->size.segments);
 	buf_put_le64(b, (uint64_t)a->size.mtime_ms);
 	buf_put_le32(b, (uint32_t)a->size.leader_epoch);
-	buf_put_u8(b, (uint8_t)len);
-	buf_put(b, a->sentence, len);
+	buf_put_word8(b, word_of(a->sentence));
 }
 
 static void get_seen(struct cursor *c, struct look_answer *ret)
 {
-	const void *sentence;
-	size_t len;
-
 	ret->id = cur_get_le64(c);
 	ret->err = (int32_t)cur_get_le32(c);
 	for (unsigned i = 0; i < ARRAY_CNT(ret->v); i++)
@@ -493,11 +469,7 @@ static void get_seen(struct cursor *c, struct look_answer *ret)
 	ret->size.segments = cur_get_le32(c);
 	ret->size.mtime_ms = (int64_t)cur_get_le64(c);
 	ret->size.leader_epoch = (int32_t)cur_get_le32(c);
-	len = cur_get_u8(c);
-	sentence = cur_get(c, len);
-	if (sentence)
-		memcpy(ret->sentence, sentence, len);
-	ret->sentence[len] = '\0';
+	cur_copy_str(c, cur_get_u8(c), sizeof(ret->sentence) - 1, ret->sentence);
 	if (ret->err > 0 || ret->err < -4095 || ret->view.start < 0 ||
 	    ret->view.end < ret->view.start || ret->view.end_pos > INT64_MAX ||
 	    ret->view.start_pos > ret->view.end_pos)
@@ -522,16 +494,6 @@ void wire_put_removed(struct buf *b, uint64_t index)
 {
 	buf_put_u8(b, WIRE_REMOVED);
 	buf_put_le64(b, index);
-}
-
-void wire_put_kafka(struct buf *b)
-{
-	buf_put_u8(b, WIRE_KAFKA);
-}
-
-void wire_put_links(struct buf *b)
-{
-	buf_put_u8(b, WIRE_LINKS);
 }
 
 void wire_put_link(struct buf *b, uint32_t node, enum wire_link link)
@@ -618,7 +580,7 @@ static void get_forwarded(struct cursor *c, struct forwarded *ret)
 		c->err = -EBADMSG;
 }
 
-void wire_put_sizes(struct buf *b, enum wire_kind kind)
+void wire_put_kind(struct buf *b, enum wire_kind kind)
 {
 	buf_put_u8(b, (uint8_t)kind);
 }

@@ -152,7 +152,6 @@ void wire_put_everywhere(struct buf *b, const struct wire_everywhere *e);
 void wire_put_stop(struct buf *b, const struct wire_stop *s);
 void wire_put_raft(struct buf *b, const struct raft_message *m);
 /* The command follows. */
-void wire_put_propose(struct buf *b);
 void wire_put_fetch(struct buf *b, const struct wire_partition *p, const struct replica_fetch *f);
 /* Batches follow. */
 void wire_put_records(struct buf *b, const struct wire_partition *p,
@@ -173,9 +172,7 @@ void wire_put_move(struct buf *b, const struct wire_partition *p, const struct w
 void wire_put_removed(struct buf *b, uint64_t index);
 /* The address follows. */
 void wire_put_peer(struct buf *b, uint32_t node);
-void wire_put_kafka(struct buf *b);
 /* The links follow. */
-void wire_put_links(struct buf *b);
 void wire_put_link(struct buf *b, uint32_t node, enum wire_link link);
 /* Looks up a node in the data of WIRE_LINKS. */
 enum wire_link wire_find_link(const void *data, size_t len, uint32_t node);
@@ -186,8 +183,8 @@ bool wire_find_clock(const void *data, size_t len, int64_t *ret_ms);
 void wire_put_relay(struct buf *b, const struct wire_relay *r);
 /* The data follows. */
 void wire_put_forwarded(struct buf *b, const struct forwarded *h);
-/* kind is WIRE_ASK_SIZES, or WIRE_SIZES and the sizes follow. */
-void wire_put_sizes(struct buf *b, enum wire_kind kind);
+/* Starts a message that has no fields. Its data follows, as struct wire_message describes it. */
+void wire_put_kind(struct buf *b, enum wire_kind kind);
 void wire_put_size(struct buf *b, const struct wire_partition *p, uint64_t bytes);
 /* Takes the next entry from the data of WIRE_SIZES. Returns false at its end. */
 bool wire_next_size(struct cursor *c, struct wire_partition *ret, uint64_t *ret_bytes);

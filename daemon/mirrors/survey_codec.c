@@ -3,29 +3,15 @@
 
 #include <errno.h>
 
-static void put_word(struct buf *out, struct word w)
-{
-	buf_put_le32(out, (uint32_t)w.len);
-	buf_put(out, w.text, w.len);
-}
-
-static struct word get_word(struct cursor *c)
-{
-	size_t len = cur_get_le32(c);
-	const char *text = cur_get(c, len);
-
-	return c->err || !len ? word_of("") : (struct word){ text, len };
-}
-
 void survey_put_summary(struct buf *out, const struct survey_summary *s)
 {
 	buf_put_u8(out, s->is_stewards);
 	buf_put_le64(out, s->job_id);
 	buf_put_le64(out, (uint64_t)s->offsets_age_ms);
-	put_word(out, s->failure);
-	put_word(out, s->warning);
-	put_word(out, s->progress);
-	put_word(out, s->report);
+	buf_put_word32(out, s->failure);
+	buf_put_word32(out, s->warning);
+	buf_put_word32(out, s->progress);
+	buf_put_word32(out, s->report);
 }
 
 void survey_get_summary(struct cursor *c, struct survey_summary *ret)
@@ -33,10 +19,10 @@ void survey_get_summary(struct cursor *c, struct survey_summary *ret)
 	ret->is_stewards = cur_get_u8(c);
 	ret->job_id = cur_get_le64(c);
 	ret->offsets_age_ms = (int64_t)cur_get_le64(c);
-	ret->failure = get_word(c);
-	ret->warning = get_word(c);
-	ret->progress = get_word(c);
-	ret->report = get_word(c);
+	ret->failure = cur_get_word(c, cur_get_le32(c));
+	ret->warning = cur_get_word(c, cur_get_le32(c));
+	ret->progress = cur_get_word(c, cur_get_le32(c));
+	ret->report = cur_get_word(c, cur_get_le32(c));
 }
 
 void survey_put_row(struct buf *out, const struct survey_row *row)
@@ -52,8 +38,8 @@ void survey_put_row(struct buf *out, const struct survey_row *row)
 	buf_put_le32(out, (uint32_t)row->epoch);
 	for (unsigned i = 0; i < ARRAY_CNT(numbers); i++)
 		buf_put_le64(out, (uint64_t)numbers[i]);
-	put_word(out, row->name);
-	put_word(out, row->reason);
+	buf_put_word32(out, row->name);
+	buf_put_word32(out, row->reason);
 }
 
 bool survey_next_row(struct cursor *c, struct survey_row *ret)
@@ -64,15 +50,15 @@ bool survey_next_row(struct cursor *c, struct survey_row *ret)
 
 	if (!cur_left(c))
 		return false;
-	metadata_get_id(c, ret->topic_id);
+	cur_copy(c, 16, ret->topic_id);
 	ret->partition = (int32_t)cur_get_le32(c);
 	ret->status = cur_get_u8(c);
 	ret->leader = cur_get_le32(c);
 	ret->epoch = (int32_t)cur_get_le32(c);
 	for (unsigned i = 0; i < ARRAY_CNT(numbers); i++)
 		*numbers[i] = (int64_t)cur_get_le64(c);
-	ret->name = get_word(c);
-	ret->reason = get_word(c);
+	ret->name = cur_get_word(c, cur_get_le32(c));
+	ret->reason = cur_get_word(c, cur_get_le32(c));
 	if (ret->status >= STATUS_CNT)
 		c->err = -EBADMSG;
 	return !c->err;

@@ -209,3 +209,53 @@ int64_t cur_get_varint(struct cursor *c)
 	c->err = -EBADMSG;
 	return 0;
 }
+
+void buf_put_word8(struct buf *b, struct word w)
+{
+	PRE(w.len <= UINT8_MAX);
+	buf_put_u8(b, (uint8_t)w.len);
+	buf_put(b, w.text, w.len);
+}
+
+void buf_put_word16(struct buf *b, struct word w)
+{
+	PRE(w.len <= UINT16_MAX);
+	buf_put_le16(b, (uint16_t)w.len);
+	buf_put(b, w.text, w.len);
+}
+
+void buf_put_word32(struct buf *b, struct word w)
+{
+	PRE(w.len <= UINT32_MAX);
+	buf_put_le32(b, (uint32_t)w.len);
+	buf_put(b, w.text, w.len);
+}
+
+struct word cur_get_word(struct cursor *c, size_t len)
+{
+	const char *text = cur_get(c, len);
+
+	return c->err || !len ? word_of("") : (struct word){ text, len };
+}
+
+void cur_copy(struct cursor *c, size_t len, void *ret)
+{
+	const void *bytes = cur_get(c, len);
+
+	if (bytes)
+		memcpy(ret, bytes, len);
+	else
+		memset(ret, 0, len);
+}
+
+void cur_copy_str(struct cursor *c, size_t len, size_t max, char *ret)
+{
+	struct word w = cur_get_word(c, len);
+
+	if (w.len > max || memchr(w.text, '\0', w.len)) {
+		c->err = -EBADMSG;
+		w.len = 0;
+	}
+	memcpy(ret, w.text, w.len);
+	ret[w.len] = '\0';
+}

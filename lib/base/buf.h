@@ -12,6 +12,7 @@
 #define TOPICFS_BASE_BUF_H
 
 #include "lib/base/assert.h"
+#include "lib/base/word.h"
 
 #include <stdarg.h>
 #include <stdbool.h>
@@ -44,6 +45,10 @@ void buf_put_u8(struct buf *b, uint8_t v);
 void buf_put_le16(struct buf *b, uint16_t v);
 void buf_put_le32(struct buf *b, uint32_t v);
 void buf_put_le64(struct buf *b, uint64_t v);
+/* These write the length in 8, 16 or 32 bits, in which it must fit, and then the bytes. */
+void buf_put_word8(struct buf *b, struct word w);
+void buf_put_word16(struct buf *b, struct word w);
+void buf_put_word32(struct buf *b, struct word w);
 /* Overwrites four or eight bytes that were put before, at pos. */
 void buf_set_le32(struct buf *b, size_t pos, uint32_t v);
 void buf_set_le64(struct buf *b, size_t pos, uint64_t v);
@@ -68,6 +73,12 @@ uint64_t cur_get_le64(struct cursor *c);
 int64_t cur_get_varint(struct cursor *c);
 /* Borrows len bytes of what the cursor walks over; NULL where so many are not left. */
 const void *cur_get(struct cursor *c, size_t len);
+/* The same as a word, which is "" after an error. */
+struct word cur_get_word(struct cursor *c, size_t len);
+/* Copies len bytes. After an error they are zero. */
+void cur_copy(struct cursor *c, size_t len, void *ret);
+/* Copies len bytes as a string. It is an error if they contain a NUL or exceed `max`. */
+void cur_copy_str(struct cursor *c, size_t len, size_t max, char *ret);
 
 /* The same for fixed places in memory. */
 static inline void le16_store(void *p, uint16_t v)

@@ -207,7 +207,7 @@ int metadata_get_audit(struct cursor *c, struct metadata *md)
 	const struct metadata_topic *t;
 
 	md->audit.is_on = true;
-	metadata_get_id(c, md->audit.topic_id);
+	cur_copy(c, 16, md->audit.topic_id);
 	audit_outbox_decode(c, &md->audit.outbox);
 	t = metadata_catalog_topic(md, md->audit.topic_id);
 	return c->err || (has_topic(md) && (!t || t->partition_cnt != 1)) ? -EBADMSG : 0;

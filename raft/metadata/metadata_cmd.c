@@ -471,7 +471,7 @@ static int get_broker(struct cursor *c, struct metadata_cmd *cmd)
 	uint8_t flags;
 
 	cmd->node = cur_get_le32(c);
-	metadata_get_id(c, cmd->directory_id);
+	cur_copy(c, 16, cmd->directory_id);
 	cmd->incarnation = cur_get_le64(c);
 	metadata_get_str(c, METADATA_STR_MAX, cmd->address);
 	metadata_get_str(c, METADATA_STR_MAX, cmd->rack);
@@ -695,7 +695,7 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	cur_init(&c, data, len);
 	version = cur_get_u8(&c);
 	cmd.kind = (enum metadata_kind)cur_get_u8(&c);
-	metadata_get_id(&c, cmd.origin.directory_id);
+	cur_copy(&c, 16, cmd.origin.directory_id);
 	cmd.origin.incarnation = cur_get_le64(&c);
 	cmd.origin.number = cur_get_le64(&c);
 	cmd.time_ms = (int64_t)cur_get_le64(&c);
@@ -714,7 +714,7 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	    cmd.kind > METADATA_KIND_LAST)
 		return -EPROTONOSUPPORT;
 	if (has_id(cmd.kind))
-		metadata_get_id(&c, metadata_kind_is_group(cmd.kind) ? cmd.group_id : cmd.topic_id);
+		cur_copy(&c, 16, metadata_kind_is_group(cmd.kind) ? cmd.group_id : cmd.topic_id);
 	err = get_payload(&c, &cmd);
 	if (err)
 		return err;

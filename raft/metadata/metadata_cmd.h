@@ -412,7 +412,6 @@ MUST_CHECK int metadata_get_change(struct cursor *c, struct topic_change *ret);
 void metadata_put_group_change(struct buf *out, const struct group_change *change);
 MUST_CHECK int metadata_get_group_change(struct cursor *c, struct group_change *ret);
 /* Copies 16 bytes out of the cursor; zeros after an error. */
-void metadata_get_id(struct cursor *c, uint8_t ret[16]);
 void metadata_put_members(struct buf *out, const struct raft_members *m);
 void metadata_get_members(struct cursor *c, struct raft_members *ret);
 

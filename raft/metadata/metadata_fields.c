@@ -5,35 +5,12 @@
 
 void metadata_put_str(struct buf *out, const char *s)
 {
-	size_t len = strlen(s);
-
-	PRE(len <= METADATA_STR_MAX);
-	buf_put_u8(out, (uint8_t)len);
-	buf_put(out, s, len);
+	buf_put_word8(out, word_of(s));
 }
 
 void metadata_get_str(struct cursor *c, size_t max, char *ret)
 {
-	size_t len = cur_get_u8(c);
-	const char *s = len <= max ? cur_get(c, len) : NULL;
-
-	*ret = '\0';
-	if (!s || memchr(s, '\0', len)) {
-		c->err = -EBADMSG;
-		return;
-	}
-	memcpy(ret, s, len);
-	ret[len] = '\0';
-}
-
-void metadata_get_id(struct cursor *c, uint8_t ret[16])
-{
-	const void *id = cur_get(c, 16);
-
-	if (id)
-		memcpy(ret, id, 16);
-	else
-		memset(ret, 0, 16);
+	cur_copy_str(c, cur_get_u8(c), max, ret);
 }
 
 void metadata_put_members(struct buf *out, const struct raft_members *m)

@@ -326,7 +326,7 @@ static int get_broker(struct cursor *c, struct metadata *md)
 	struct metadata_broker b = { .node = cur_get_le32(c) };
 	uint32_t cnt = md->broker_cnt;
 
-	metadata_get_id(c, b.directory_id);
+	cur_copy(c, 16, b.directory_id);
 	b.incarnation = cur_get_le64(c);
 	b.registered_ms = (int64_t)cur_get_le64(c);
 	metadata_get_str(c, METADATA_STR_MAX, b.address);
@@ -349,7 +349,7 @@ static int get_answer(struct cursor *c, struct metadata_forwarder *f)
 	const char *text;
 	size_t len;
 
-	metadata_get_id(c, id);
+	cur_copy(c, 16, id);
 	len = cur_get_le16(c);
 	text = cur_get(c, len);
 	if (c->err || len >= SENTENCE_MAX || memchr(text, '\0', len) || err > 0 || err < -4095)
@@ -370,7 +370,7 @@ static int get_forwarder(struct cursor *c, struct metadata *md)
 	uint8_t id[16];
 	uint32_t cnt;
 
-	metadata_get_id(c, id);
+	cur_copy(c, 16, id);
 	incarnation = cur_get_le64(c);
 	last_index = cur_get_le64(c);
 	floor = cur_get_le64(c);
@@ -559,7 +559,7 @@ static int decode(const void *data, size_t len, struct metadata **ret)
 
 	if (err)
 		return err;
-	metadata_get_id(&c, cluster_id);
+	cur_copy(&c, 16, cluster_id);
 	md = metadata_new(cluster_id);
 	if (!md)
 		return -ENOMEM;

@@ -111,7 +111,7 @@ int metadata_get_topic(struct cursor *c, struct metadata *md, bool has_trash)
 	int err;
 
 	metadata_get_str(c, TOPIC_NAME_MAX, t->name);
-	metadata_get_id(c, t->id);
+	cur_copy(c, 16, t->id);
 	t->partition_cnt = cur_get_le32(c);
 	t->uid = cur_get_le32(c);
 	t->gid = cur_get_le32(c);
@@ -170,7 +170,7 @@ int metadata_get_group(struct cursor *c, struct metadata *md, bool has_trash)
 	int err;
 
 	metadata_get_str(c, GROUP_NAME_MAX, g->name);
-	metadata_get_id(c, g->id);
+	cur_copy(c, 16, g->id);
 	g->uid = cur_get_le32(c);
 	g->gid = cur_get_le32(c);
 	g->mode = cur_get_le16(c);

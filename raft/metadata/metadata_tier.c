@@ -395,7 +395,7 @@ int metadata_get_tiering(struct cursor *c, struct metadata *md)
 	for (uint32_t left = cur_get_le32(c); left; left--) {
 		struct metadata_gone *gone = add_deleted(&md->tiering);
 
-		metadata_get_id(c, gone->id);
+		cur_copy(c, 16, gone->id);
 		metadata_get_str(c, TOPIC_NAME_MAX, gone->name);
 		if (c->err || metadata_check_name(gone->name, message))
 			return -EBADMSG;
@@ -407,7 +407,7 @@ int metadata_get_tiering(struct cursor *c, struct metadata *md)
 	for (uint32_t i = 0; i < md->tiering.ancestor_cnt; i++) {
 		struct metadata_ancestor *a = &md->tiering.ancestors[i];
 
-		metadata_get_id(c, a->id);
+		cur_copy(c, 16, a->id);
 		a->snapshot_cnt = cur_get_le64(c);
 		a->objects = (enum ancestor_objects)cur_get_u8(c);
 		if (a->objects > ANCESTOR_COPIED)

@@ -61,7 +61,7 @@ static void put(const struct wire_message *m, struct buf *b)
 		wire_put_raft(b, &m->raft);
 		break;
 	case WIRE_PROPOSE:
-		wire_put_propose(b);
+		wire_put_kind(b, WIRE_PROPOSE);
 		break;
 	case WIRE_SESSION:
 		wire_put_session(b, &m->session);
@@ -79,10 +79,10 @@ static void put(const struct wire_message *m, struct buf *b)
 		wire_put_peer(b, m->peer);
 		break;
 	case WIRE_KAFKA:
-		wire_put_kafka(b);
+		wire_put_kind(b, WIRE_KAFKA);
 		break;
 	case WIRE_LINKS:
-		wire_put_links(b);
+		wire_put_kind(b, WIRE_LINKS);
 		CHECK(wire_find_link(m->data, m->len, 1) <= WIRE_LINK_WORKS);
 		break;
 	case WIRE_FORWARDED:
@@ -90,7 +90,7 @@ static void put(const struct wire_message *m, struct buf *b)
 		break;
 	case WIRE_ASK_SIZES:
 	case WIRE_SIZES:
-		wire_put_sizes(b, m->kind);
+		wire_put_kind(b, m->kind);
 		break;
 	case WIRE_STOP:
 		wire_put_stop(b, &m->stop);

@@ -247,15 +247,6 @@ int group_intent_decode(const void *data, size_t len, struct group_intent *ret)
 
 /* ---- State, outwards ---- */
 
-static void put_str8(struct buf *out, const char *s)
-{
-	size_t len = s ? strlen(s) : 0;
-
-	ASSERT(len <= UINT8_MAX);
-	buf_put_u8(out, (uint8_t)len);
-	buf_put(out, s, len);
-}
-
 static void put_sub(const struct group_sub *sub, struct buf *out)
 {
 	if (sub->pattern) {
@@ -265,7 +256,7 @@ static void put_sub(const struct group_sub *sub, struct buf *out)
 	}
 	buf_put_le16(out, (uint16_t)sub->name_cnt);
 	for (uint32_t i = 0; i < sub->name_cnt; i++)
-		put_str8(out, sub->names[i]);
+		buf_put_word8(out, word_of(sub->names[i]));
 }
 
 static void put_member(const struct group_member *m, struct buf *out)
@@ -281,10 +272,10 @@ static void put_member(const struct group_member *m, struct buf *out)
 	buf_put_le64(out, (uint64_t)m->session_timeout_ms);
 	buf_put_le64(out, (uint64_t)m->rebalance_timeout_ms);
 	buf_put_le64(out, (uint64_t)m->max_poll_interval_ms);
-	put_str8(out, m->id);
-	put_str8(out, m->instance);
-	put_str8(out, m->client_id);
-	put_str8(out, m->client_host);
+	buf_put_word8(out, word_of(m->id));
+	buf_put_word8(out, word_of(m->instance));
+	buf_put_word8(out, word_of(m->client_id));
+	buf_put_word8(out, word_of(m->client_host));
 	put_sub(m->sub, out);
 	if (m->mount.token) {
 		buf_put_le64(out, m->mount.token);
@@ -329,7 +320,7 @@ void group_state_encode(const struct group *g, uint32_t broker, uint64_t incarna
 			continue;
 		buf_put(out, t->place.topic_id, 16);
 		buf_put_le32(out, t->part_cnt);
-		put_str8(out, t->name);
+		buf_put_word8(out, word_of(t->name));
 	}
 	buf_put_le16(out, (uint16_t)g->member_cnt);
 	LIST_FOREACH(pos, &g->members)
@@ -364,24 +355,9 @@ struct member_texts {
 		client_host[UINT8_MAX + 1];
 };
 
-/* A text of at most max bytes without a NUL; what is none sticks as an error of the cursor. */
-static void get_text(struct cursor *c, size_t len, size_t max, char *ret)
-{
-	const char *s = cur_get(c, len);
-
-	*ret = '\0';
-	if (c->err || len > max || (len && memchr(s, '\0', len))) {
-		c->err = -EBADMSG;
-		return;
-	}
-	if (len)
-		memcpy(ret, s, len);
-	ret[len] = '\0';
-}
-
 static void get_str8(struct cursor *c, size_t max, char *ret)
 {
-	get_text(c, cur_get_u8(c), max, ret);
+	cur_copy_str(c, cur_get_u8(c), max, ret);
 }
 
 static int load_topic(struct loader *l, uint32_t i)
@@ -434,7 +410,7 @@ static int load_sub(struct loader *l, bool by_pattern, struct group_join *j)
 	uint32_t cnt = cur_get_le16(&l->c);
 
 	if (by_pattern) {
-		get_text(&l->c, cnt, GROUP_PATTERN_MAX, l->pattern);
+		cur_copy_str(&l->c, cnt, GROUP_PATTERN_MAX, l->pattern);
 		j->pattern = l->pattern;
 		return l->c.err || !cnt ? -EBADMSG : 0;
 	}

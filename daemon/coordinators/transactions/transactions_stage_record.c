@@ -13,14 +13,6 @@
 #define CHECKED_MAGIC_LEN 8U
 #define HEAD_GROUP_LEN 24U
 
-static void get_bytes(struct cursor *c, void *ret, size_t len)
-{
-	const void *bytes = cur_get(c, len);
-
-	if (bytes)
-		memcpy(ret, bytes, len);
-}
-
 void txn_status_put(struct buf *b, const struct txn_status *s)
 {
 	buf_put_u8(b, (uint8_t)(s->phase | s->last_outcome << 4));
@@ -49,7 +41,7 @@ int txn_status_get(struct cursor *c, struct txn_status *ret)
 	s.started_ms = (int64_t)cur_get_le64(c);
 	s.sender = (int64_t)cur_get_le64(c);
 	s.slot = cur_get_le32(c);
-	get_bytes(c, s.boot_id, 16);
+	cur_copy(c, 16, s.boot_id);
 	if (c->err || s.phase > PHASE_FAILED || s.producer < 0 || s.epoch < 0 ||
 	    s.timeout_ms <= 0 || s.started_ms < 0 || s.sender < 0 || s.last_outcome == PHASE_OPEN ||
 	    s.last_outcome > PHASE_ABORTED)
@@ -87,7 +79,7 @@ int stage_record_decode(const void *data, size_t len, struct stage_record *ret)
 		return c.err ? c.err : -EPROTONOSUPPORT;
 	r.kind = (enum txn_kind)cur_get_u8(&c);
 	r.codec = cur_get_u8(&c);
-	get_bytes(&c, r.id, 16);
+	cur_copy(&c, 16, r.id);
 	r.partition = cur_get_le32(&c);
 	r.sequence = cur_get_le32(&c);
 	r.cnt = cur_get_le32(&c);
@@ -168,7 +160,7 @@ int txn_checked_decode(struct word bytes, struct txn_checked *ret)
 	if (!txn_is_checked(bytes))
 		return -EBADMSG;
 	cur_init(&c, bytes.text + CHECKED_MAGIC_LEN, bytes.len - CHECKED_MAGIC_LEN);
-	get_bytes(&c, checked.topic_id, 16);
+	cur_copy(&c, 16, checked.topic_id);
 	checked.producer = (int64_t)cur_get_le64(&c);
 	checked.epoch = (int16_t)cur_get_le16(&c);
 	checked.sequence = cur_get_le32(&c);

@@ -260,33 +260,14 @@ int acl_check_effect(const struct acl_rule *rule, char ret_message[SENTENCE_MAX]
 
 /* ---- Changes ---- */
 
-static void put_text(struct buf *out, const char *text)
-{
-	buf_put_u8(out, (uint8_t)strlen(text));
-	buf_put_str(out, text);
-}
-
 void acl_put_change(struct buf *out, const struct acl_rule *rule, bool is_removal)
 {
 	buf_put_u8(out, (is_removal ? CHANGE_REMOVAL : 0) | (rule->is_deny ? CHANGE_DENY : 0) |
 				(rule->is_prefix ? CHANGE_PREFIX : 0));
 	buf_put_u8(out, (uint8_t)rule->type);
 	buf_put_u8(out, (uint8_t)rule->op);
-	put_text(out, rule->principal);
-	put_text(out, rule->name);
-}
-
-static void get_text(struct cursor *c, size_t max, char *ret)
-{
-	size_t len = cur_get_u8(c);
-	const char *text = cur_get(c, len);
-
-	if (!text || len > max || memchr(text, 0, len)) {
-		c->err = -EBADMSG;
-		return;
-	}
-	memcpy(ret, text, len);
-	ret[len] = '\0';
+	buf_put_word8(out, word_of(rule->principal));
+	buf_put_word8(out, word_of(rule->name));
 }
 
 /* Returns false at the end, or with an error in the cursor. */
@@ -304,8 +285,8 @@ static bool next_change(struct cursor *c, struct acl_rule *ret, bool *ret_is_rem
 	ret->is_prefix = flags & CHANGE_PREFIX;
 	ret->type = (enum acl_resource)cur_get_u8(c);
 	ret->op = (enum acl_op)cur_get_u8(c);
-	get_text(c, ACL_PRINCIPAL_MAX, ret->principal);
-	get_text(c, TOPIC_NAME_MAX, ret->name);
+	cur_copy_str(c, cur_get_u8(c), ACL_PRINCIPAL_MAX, ret->principal);
+	cur_copy_str(c, cur_get_u8(c), TOPIC_NAME_MAX, ret->name);
 	if (!c->err && (flags > CHANGE_ALL || acl_check(ret, message)))
 		c->err = -EBADMSG;
 	return !c->err;

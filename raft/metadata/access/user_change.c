@@ -52,13 +52,6 @@ static bool has_name(enum user_change_type type)
 
 /* ---- Encoding ---- */
 
-static void put_word(struct buf *out, struct word w)
-{
-	PRE(w.len <= UINT8_MAX);
-	buf_put_u8(out, (uint8_t)w.len);
-	buf_put(out, w.text, w.len);
-}
-
 static void put_fields(const struct user_change *c, struct buf *out)
 {
 	buf_put_u8(out, (uint8_t)c->fields);
@@ -83,7 +76,7 @@ void user_change_encode(const struct user_change *c, struct buf *out)
 {
 	buf_put_u8(out, (uint8_t)c->type);
 	if (has_name(c->type))
-		put_word(out, word_of(c->name));
+		buf_put_word8(out, word_of(c->name));
 	switch (c->type) {
 	case USER_PUT:
 		put_fields(c, out);
@@ -97,7 +90,7 @@ void user_change_encode(const struct user_change *c, struct buf *out)
 	case USER_SET_SCRAM:
 		buf_put_u8(out, (uint8_t)c->mechanism);
 		buf_put_le32(out, c->scram.iterations);
-		put_word(out, (struct word){ (const char *)c->scram.salt, c->scram.salt_len });
+		buf_put_word8(out, (struct word){ (const char *)c->scram.salt, c->scram.salt_len });
 		buf_put(out, c->scram.stored_key, scram_key_len(c->mechanism));
 		buf_put(out, c->scram.server_key, scram_key_len(c->mechanism));
 		break;
@@ -105,17 +98,17 @@ void user_change_encode(const struct user_change *c, struct buf *out)
 		buf_put_u8(out, (uint8_t)c->mechanisms);
 		break;
 	case USER_SET_TOKEN:
-		put_word(out, c->labels[0]);
+		buf_put_word8(out, c->labels[0]);
 		buf_put(out, c->hash, sizeof(c->hash));
 		break;
 	case USER_REMOVE_TOKEN:
-		put_word(out, c->labels[0]);
+		buf_put_word8(out, c->labels[0]);
 		break;
 	case USER_RETAIN:
 		buf_put_u8(out, (uint8_t)c->mechanisms);
 		buf_put_u8(out, (uint8_t)c->label_cnt);
 		for (uint32_t i = 0; i < c->label_cnt; i++)
-			put_word(out, c->labels[i]);
+			buf_put_word8(out, c->labels[i]);
 		break;
 	case USER_PROTECT:
 		buf_put_le32(out, c->uid);
@@ -139,22 +132,6 @@ static bool require(struct cursor *cur, bool is_valid)
 	return !cur->err;
 }
 
-static struct word get_word(struct cursor *cur)
-{
-	size_t len = cur_get_u8(cur);
-	const char *text = cur_get(cur, len);
-
-	return cur->err ? word_of("") : (struct word){ text, len };
-}
-
-static void get_bytes(struct cursor *cur, void *to, size_t len)
-{
-	const void *from = cur_get(cur, len);
-
-	if (from)
-		memcpy(to, from, len);
-}
-
 static uint32_t get_id(struct cursor *cur)
 {
 	uint32_t id = cur_get_le32(cur);
@@ -165,7 +142,7 @@ static uint32_t get_id(struct cursor *cur)
 
 static struct word get_label(struct cursor *cur)
 {
-	struct word label = get_word(cur);
+	struct word label = cur_get_word(cur, cur_get_u8(cur));
 
 	require(cur, access_token_label_is_valid(label));
 	return label;
@@ -203,9 +180,9 @@ static void get_scram(struct cursor *cur, struct user_change *c)
 	c->mechanism = mechanism;
 	s->iterations = cur_get_le32(cur);
 	s->salt_len = cur_get_u8(cur);
-	get_bytes(cur, s->salt, s->salt_len);
-	get_bytes(cur, s->stored_key, scram_key_len(c->mechanism));
-	get_bytes(cur, s->server_key, scram_key_len(c->mechanism));
+	cur_copy(cur, s->salt_len, s->salt);
+	cur_copy(cur, scram_key_len(c->mechanism), s->stored_key);
+	cur_copy(cur, scram_key_len(c->mechanism), s->server_key);
 	require(cur, s->salt_len && s->iterations >= SCRAM_ITERATIONS_MIN &&
 			     s->iterations <= SCRAM_ITERATIONS_MAX);
 }
@@ -231,7 +208,7 @@ static void get_body(struct cursor *cur, struct user_change *c)
 		break;
 	case USER_SET_TOKEN:
 		c->labels[0] = get_label(cur);
-		get_bytes(cur, c->hash, sizeof(c->hash));
+		cur_copy(cur, sizeof(c->hash), c->hash);
 		break;
 	case USER_REMOVE_TOKEN:
 		c->labels[0] = get_label(cur);
@@ -247,7 +224,7 @@ static void get_body(struct cursor *cur, struct user_change *c)
 		c->uid = get_id(cur);
 		break;
 	case USER_DECOY_KEY:
-		get_bytes(cur, c->hash, sizeof(c->hash));
+		cur_copy(cur, sizeof(c->hash), c->hash);
 		break;
 	case USER_STATE:
 		c->serial = cur_get_le64(cur);
@@ -268,7 +245,7 @@ bool user_change_next(struct cursor *cur, struct user_change *ret)
 		return false;
 	*ret = (struct user_change){ .type = type };
 	if (has_name(ret->type)) {
-		struct word name = get_word(cur);
+		struct word name = cur_get_word(cur, cur_get_u8(cur));
 
 		if (!require(cur, !access_user_name_fault(name)))
 			return false;

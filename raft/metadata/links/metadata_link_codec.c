@@ -8,24 +8,10 @@
 
 #define ERRNO_MAX 4095
 
-static void put_word(struct buf *out, struct word w)
-{
-	buf_put_le32(out, (uint32_t)w.len);
-	buf_put(out, w.text, w.len);
-}
-
-static struct word get_word(struct cursor *c)
-{
-	size_t len = cur_get_le32(c);
-	const char *text = cur_get(c, len);
-
-	return c->err || !len ? word_of("") : (struct word){ text, len };
-}
-
 /* Reads a text that can be a C string of at most `max` bytes. */
 static struct word get_text(struct cursor *c, size_t max)
 {
-	struct word w = get_word(c);
+	struct word w = cur_get_word(c, cur_get_le32(c));
 
 	if (w.len <= max && !memchr(w.text, 0, w.len))
 		return w;
@@ -61,8 +47,8 @@ void link_change_encode(const struct link_change *change, struct buf *out)
 	buf_put_le32(out, (uint32_t)change->err);
 	buf_put_le64(out, change->serial);
 	buf_put_le64(out, change->id);
-	put_word(out, change->text);
-	put_word(out, change->data);
+	buf_put_word32(out, change->text);
+	buf_put_word32(out, change->data);
 }
 
 int link_change_decode(struct cursor *c, struct link_change *ret)
@@ -73,7 +59,7 @@ int link_change_decode(struct cursor *c, struct link_change *ret)
 	ret->serial = cur_get_le64(c);
 	ret->id = cur_get_le64(c);
 	ret->text = get_text(c, LINK_SETTINGS_MAX);
-	ret->data = get_word(c);
+	ret->data = cur_get_word(c, cur_get_le32(c));
 	return c->err ?: ret->action >= LINK_ACTION_CNT ? -EPROTONOSUPPORT : 0;
 }
 
@@ -93,7 +79,7 @@ bool mirror_mark_next(struct cursor *c, struct mirror_mark *ret)
 {
 	if (!cur_left(c))
 		return false;
-	metadata_get_id(c, ret->topic_id);
+	cur_copy(c, 16, ret->topic_id);
 	ret->partition = cur_get_le32(c);
 	ret->kind = get_below(c, MARK_KIND_CNT);
 	ret->epoch = (int32_t)cur_get_le32(c);
@@ -133,14 +119,15 @@ static void put_link(struct buf *out, const struct metadata_link *l)
 	buf_put_le32(out, l->uid);
 	buf_put_le32(out, l->gid);
 	buf_put_u8(out, (uint8_t)l->state);
-	put_word(out, word_of(l->settings));
+	buf_put_word32(out, word_of(l->settings));
 	buf_put_le64(out, l->job.id);
 	buf_put_u8(out, (uint8_t)l->job.kind);
 	buf_put_le32(out, l->job.uid);
 	buf_put_le64(out, (uint64_t)l->job.began_ms);
-	put_word(out, (struct word){ (const char *)l->job.topics, (size_t)16 * l->job.topic_cnt });
+	buf_put_word32(out,
+		       (struct word){ (const char *)l->job.topics, (size_t)16 * l->job.topic_cnt });
 	buf_put_le32(out, (uint32_t)l->job.err);
-	put_word(out, word_of(l->job.message));
+	buf_put_word32(out, word_of(l->job.message));
 }
 
 static void get_job(struct cursor *c, struct link_job *job)
@@ -151,7 +138,7 @@ static void get_job(struct cursor *c, struct link_job *job)
 	job->kind = get_below(c, JOB_KIND_CNT);
 	job->uid = cur_get_le32(c);
 	job->began_ms = (int64_t)cur_get_le64(c);
-	ids = get_word(c);
+	ids = cur_get_word(c, cur_get_le32(c));
 	job->err = get_errno(c);
 	message = get_text(c, SENTENCE_MAX - 1);
 	if (!metadata_ids_ascend(ids))
@@ -239,14 +226,14 @@ static void get_mirror(struct cursor *c, const struct metadata *md, struct metad
 	m->link = cur_get_le64(c);
 	m->version = cur_get_le64(c);
 	metadata_get_str(c, LINK_SOURCE_MAX, m->source);
-	metadata_get_id(c, m->source_id);
+	cur_copy(c, 16, m->source_id);
 	m->state = get_below(c, MIRROR_STATE_CNT);
 	flags = get_below(c, 4);
 	m->is_failover = flags & 1;
 	m->is_demoted = flags & 2;
 	m->synced_ms = (int64_t)cur_get_le64(c);
 	if (m->is_demoted)
-		metadata_get_id(c, m->saved_id);
+		cur_copy(c, 16, m->saved_id);
 	m->partitions = metadata_alloc(t->partition_cnt, sizeof(*m->partitions));
 	for (uint32_t i = 0; i < t->partition_cnt && !c->err; i++) {
 		struct mirror_partition *p = &m->partitions[i];

@@ -126,7 +126,7 @@ static void test_what_concerns_a_broker(void **state)
 	assert_int_equal(got.everywhere.applied, 99);
 
 	buf_reset(&b);
-	wire_put_propose(&b);
+	wire_put_kind(&b, WIRE_PROPOSE);
 	buf_put_str(&b, "a command");
 	get(1);
 	assert_int_equal(got.kind, WIRE_PROPOSE);
@@ -652,7 +652,7 @@ static void test_where_another_broker_is(void **state)
 
 static void test_where_clients_of_kafka_find_a_broker(void **state)
 {
-	wire_put_kafka(&b);
+	wire_put_kind(&b, WIRE_KAFKA);
 	buf_put_str(&b, "127.0.0.1:9092");
 	get(1);
 	assert_int_equal(got.kind, WIRE_KAFKA);
