@@ -1,6 +1,7 @@
 /*
  * The in-memory log after the snapshot, and the membership that it defines.
  */
+#include "lib/base/array.h"
 #include "lib/base/buf.h"
 #include "raft/core/raft_impl.h"
 
@@ -79,17 +80,7 @@ static void find_members(struct raft *r)
 
 static int grow(struct raft *r)
 {
-	size_t cap = r->log_cap ? r->log_cap * 2 : 64;
-	struct raft_entry *log;
-
-	if (r->log_cnt < r->log_cap)
-		return 0;
-	log = reallocarray(r->log, cap, sizeof(*log));
-	if (!log)
-		return -ENOMEM;
-	r->log = log;
-	r->log_cap = cap;
-	return 0;
+	return ARRAY_RESERVE(r->log, r->log_cnt, r->log_cap, 64);
 }
 
 int raft_log_put(struct raft *r, uint64_t term, enum raft_entry_kind kind, const void *data,

@@ -1,6 +1,6 @@
 /*
  * Objects with a name and an id (topics, groups): an array in the order of names, for listings, and
- * two hash tables (open addressing, linear probing), by name and by id.
+ * two hash tables, by name and by id.
  *
  * The entry stands in the object (CONTAINER_OF() leads back); the catalog borrows both from
  * catalog_put() to catalog_remove(). In a catalog that folds, "." and "_" are one letter to the
@@ -11,21 +11,16 @@
 #ifndef TOPICFS_RAFT_CATALOG_H
 #define TOPICFS_RAFT_CATALOG_H
 
+#include "lib/base/table.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-enum catalog_key { CATALOG_NAME, CATALOG_ID, CATALOG_KEY_CNT };
-
 struct catalog_entry {
 	const char *name;  /* borrowed, as is the id */
 	const uint8_t *id; /* 16 bytes */
-	uint64_t hash[CATALOG_KEY_CNT];
-};
-
-struct catalog_table {
-	struct catalog_entry **slots; /* NULL: free; owned array, borrowed entries */
-	uint32_t cap;		      /* a power of two, at least twice the entries; or 0 */
+	struct table_link by_name, by_id;
 };
 
 /* Zeroed it is empty. */
@@ -33,7 +28,7 @@ struct catalog {
 	bool folds;
 	struct catalog_entry **entries; /* in the order of names; owned array */
 	uint32_t cnt, cap;
-	struct catalog_table tables[CATALOG_KEY_CNT];
+	struct hash_table by_name, by_id;
 };
 
 void catalog_fini(struct catalog *c);

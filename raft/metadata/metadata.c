@@ -1,3 +1,4 @@
+#include "lib/base/array.h"
 #include "lib/base/fund.h"
 #include "lib/base/hash.h"
 #include "raft/metadata/metadata_state.h"
@@ -219,17 +220,7 @@ const struct metadata_group *metadata_group_at(const struct metadata *md, uint32
 /* The idx of the first broker whose node id is not below that one. */
 static uint32_t broker_idx(const struct metadata *md, uint32_t node)
 {
-	uint32_t low = 0, high = md->broker_cnt;
-
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-
-		if (md->brokers[mid].node < node)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return low;
+	return ARRAY_SEARCH(i, 0, md->broker_cnt, md->brokers[i].node < node);
 }
 
 struct metadata_broker *metadata_broker(const struct metadata *md, uint32_t node)
@@ -257,9 +248,7 @@ struct metadata_broker *metadata_insert_broker(struct metadata *md, uint32_t nod
 
 	ASSERT(md->broker_cnt < METADATA_BROKER_MAX);
 	md->brokers = fund_realloc(md->brokers, md->broker_cnt + 1, sizeof(*md->brokers));
-	memmove(md->brokers + idx + 1, md->brokers + idx,
-		(md->broker_cnt - idx) * sizeof(*md->brokers));
-	md->broker_cnt++;
+	ARRAY_OPEN_GAP(md->brokers, md->broker_cnt, idx);
 	md->brokers[idx] = (struct metadata_broker){ .node = node };
 	return &md->brokers[idx];
 }

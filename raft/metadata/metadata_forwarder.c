@@ -2,6 +2,7 @@
  * Forwarders and the answers that they were given: what keeps a command that comes twice from being
  * applied twice (raft/metadata/metadata.h has the rules).
  */
+#include "lib/base/array.h"
 #include "lib/base/fund.h"
 #include "raft/metadata/metadata_state.h"
 
@@ -13,21 +14,12 @@
 static struct metadata_forwarder *find_forwarder(const struct metadata *md, const uint8_t id[16],
 						 uint32_t *ret_idx)
 {
-	uint32_t low = 0, high = md->forwarder_cnt;
+	uint32_t idx = ARRAY_SEARCH(i, 0, md->forwarder_cnt,
+				    memcmp(md->forwarders[i]->directory_id, id, 16) < 0);
+	struct metadata_forwarder *f = idx < md->forwarder_cnt ? md->forwarders[idx] : NULL;
 
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-		int order = memcmp(md->forwarders[mid]->directory_id, id, 16);
-
-		if (!order)
-			return md->forwarders[mid];
-		if (order > 0)
-			high = mid;
-		else
-			low = mid + 1;
-	}
-	*ret_idx = low;
-	return NULL;
+	*ret_idx = idx;
+	return f && !memcmp(f->directory_id, id, 16) ? f : NULL;
 }
 
 uint64_t metadata_forwarder_life(const struct metadata *md, const uint8_t directory_id[16])
@@ -69,10 +61,8 @@ struct metadata_forwarder *metadata_insert_forwarder(struct metadata *md, const 
 		forget_silent_forwarder(md);
 	ASSERT(!find_forwarder(md, id, &idx));
 	memcpy(f->directory_id, id, 16);
-	memmove(md->forwarders + idx + 1, md->forwarders + idx,
-		(md->forwarder_cnt - idx) * sizeof(*md->forwarders));
+	ARRAY_OPEN_GAP(md->forwarders, md->forwarder_cnt, idx);
 	md->forwarders[idx] = f;
-	md->forwarder_cnt++;
 	return f;
 }
 

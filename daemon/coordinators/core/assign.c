@@ -1,6 +1,7 @@
 #include "daemon/coordinators/core/assign.h"
 
 #include "daemon/coordinators/core/assign_impl.h"
+#include "lib/base/array.h"
 
 #include <errno.h>
 #include <stdbool.h>
@@ -179,17 +180,7 @@ static int number_members(struct assign_problem *x, struct given *g)
 /* The place among a topic's subscribers of the first that is no smaller than m. */
 static uint32_t sub_find(const struct assign_problem *x, uint32_t t, uint32_t m)
 {
-	uint32_t low = x->sub_first[t], high = x->sub_first[t + 1];
-
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-
-		if (x->subs[mid] < m)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return low;
+	return ARRAY_SEARCH(i, x->sub_first[t], x->sub_first[t + 1], x->subs[i] < m);
 }
 
 /* Who owns what now, of all that is claimed. */

@@ -20,31 +20,9 @@
 #include "daemon/coordinators/core/group.h"
 #include "lib/base/list.h"
 #include "lib/base/pattern.h"
+#include "lib/base/table.h"
 
 #include <stddef.h>
-
-/*
- * A table of what is found by a topic's id and a partition: open addressing, linear probing. Its
- * items, borrowed, begin with these two.
- */
-struct group_place {
-	uint8_t topic_id[16];
-	uint32_t partition;
-};
-struct group_table {
-	const struct group_place **slots; /* NULL: free; owned array */
-	uint32_t cap, cnt;		  /* cap: a power of two, at least twice cnt; or 0 */
-};
-#define GROUP_NO_PARTITION UINT32_MAX
-
-void group_table_fini(struct group_table *t);
-/* Room for extra more items. -ENOMEM. */
-MUST_CHECK int group_table_reserve(struct group_table *t, uint32_t extra);
-/* Where room was made, an item that is not in it. */
-void group_table_put(struct group_table *t, const struct group_place *item);
-void group_table_remove(struct group_table *t, const struct group_place *item);
-const struct group_place *group_table_find(const struct group_table *t, const uint8_t topic_id[16],
-					   uint32_t partition);
 
 /* A partition: struct group_share is what others see of it. */
 struct group_part {
@@ -62,7 +40,8 @@ struct group_part {
 };
 
 struct group_topic {
-	struct group_place place; /* its id; GROUP_NO_PARTITION. In topic_ids where part_cnt > 0 */
+	uint8_t id[16];
+	struct table_link by_id;  /* in topic_ids if part_cnt > 0 */
 	uint32_t part_cnt;	  /* 0: there is no such topic */
 	struct group_part *parts; /* owned */
 	uint32_t want_cnt;	  /* subscriptions that have it among `known` */
@@ -144,7 +123,7 @@ struct group {
 
 	struct group_topic **topics; /* by name; owned */
 	uint32_t topic_cnt, topic_cap;
-	struct group_table topic_ids;
+	struct hash_table topic_ids;
 	uint32_t part_cnt, leaving_cnt;
 	uint32_t full_cnt; /* part_cnt when a topic last did not fit, or 0 */
 
@@ -157,7 +136,7 @@ struct group {
 	uint32_t member_cnt, by_id_cap;
 	size_t text_len;
 
-	struct group_table offset_table;
+	struct hash_table offset_table;
 	struct group_offset_entry **offsets;
 	uint32_t offset_cnt, offset_cap;
 	size_t offset_bytes;	 /* the memory of the entries */
@@ -166,6 +145,8 @@ struct group {
 
 /* ---- group.c ---- */
 
+/* The topic with that ID, or NULL if it has no partitions here. */
+struct group_topic *group_topic_by_id(const struct group *g, const uint8_t id[16]);
 /* The member, or NULL where nobody (any more) has that slot. */
 struct group_member *group_slot(const struct group *g, uint32_t slot);
 int64_t group_rebalance_timeout(const struct group *g, const struct group_member *m);

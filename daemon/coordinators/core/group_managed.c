@@ -29,9 +29,7 @@ void group_remove(struct group *g, uint32_t slot)
 
 void group_grant(struct group *g, uint32_t slot, const uint8_t topic_id[16], uint32_t partition)
 {
-	const struct group_place *at =
-		group_table_find(&g->topic_ids, topic_id, GROUP_NO_PARTITION);
-	struct group_topic *t = at ? LIST_ENTRY(at, struct group_topic, place) : NULL;
+	struct group_topic *t = group_topic_by_id(g, topic_id);
 	struct group_member *m = group_slot(g, slot);
 
 	PRE(m && m->is_managed);

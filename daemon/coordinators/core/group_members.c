@@ -8,6 +8,8 @@
  */
 #include "daemon/coordinators/core/group_impl.h"
 
+#include "lib/base/array.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -82,17 +84,7 @@ void group_member_free(struct group *g, struct group_member *m)
 /* The first member in the order of ids that is not before this id. */
 static uint32_t id_from(const struct group *g, const char *id)
 {
-	uint32_t lo = 0, hi = g->member_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (strcmp(g->by_id[mid]->id, id) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, g->member_cnt, strcmp(g->by_id[i]->id, id) < 0);
 }
 
 struct group_member *group_find_id(const struct group *g, const char *id)
@@ -124,15 +116,8 @@ static uint32_t free_slot(const struct group *g)
 
 int group_member_reserve(struct group *g)
 {
-	if (g->member_cnt == g->by_id_cap) {
-		uint32_t cap = g->by_id_cap ? g->by_id_cap * 2 : 4;
-		struct group_member **n = realloc(g->by_id, cap * sizeof(struct group_member *));
-
-		if (!n)
-			return -ENOMEM;
-		g->by_id = n;
-		g->by_id_cap = cap;
-	}
+	if (ARRAY_RESERVE(g->by_id, g->member_cnt, g->by_id_cap, 4))
+		return -ENOMEM;
 	if (free_slot(g) == g->slot_cap) {
 		uint32_t cap = g->slot_cap ? g->slot_cap * 2 : 4;
 		struct group_member **n = realloc(g->slots, cap * sizeof(struct group_member *));

@@ -5,6 +5,7 @@
 #include "daemon/coordinators/core/group_impl.h"
 
 #include "lib/base/clock.h"
+#include "lib/base/hash.h"
 #include "lib/base/time/backoff.h"
 
 #include <errno.h>
@@ -16,25 +17,28 @@
 #define REST_MAX_MS 60000
 
 struct group_offset_entry {
-	struct group_offset o; /* first: the table finds it by its topic id and partition */
-	uint32_t idx;	       /* in g->offsets */
-	struct list node;      /* in g->offset_room */
+	struct group_offset o;
+	struct table_link link; /* in g->offset_table */
+	uint32_t idx;		/* in g->offsets */
+	struct list node;	/* in g->offset_room */
 	char metadata[];
 };
-static_assert(offsetof(struct group_offset, topic_id) == offsetof(struct group_place, topic_id) &&
-		      offsetof(struct group_offset, partition) ==
-			      offsetof(struct group_place, partition),
-	      "the table looks at both as one");
 
-static const struct group_place *place_of(const struct group_offset_entry *e)
+static uint32_t hash_of(const uint8_t topic_id[16], uint32_t partition)
 {
-	return (const struct group_place *)&e->o;
+	return (uint32_t)hash_xxh3_seed(topic_id, 16, partition);
 }
 
 static struct group_offset_entry *find(const struct group *g, const uint8_t topic_id[16],
 				       uint32_t partition)
 {
-	return (struct group_offset_entry *)group_table_find(&g->offset_table, topic_id, partition);
+	TABLE_FOREACH(pos, &g->offset_table, hash_of(topic_id, partition)) {
+		struct group_offset_entry *e = CONTAINER_OF(pos, struct group_offset_entry, link);
+
+		if (e->o.partition == partition && !memcmp(e->o.topic_id, topic_id, 16))
+			return e;
+	}
+	return NULL;
 }
 
 /* ---- The entries ---- */
@@ -102,8 +106,6 @@ int group_offset_reserve(struct group *g, const struct group_offset *o, uint32_t
 		g->offsets = n;
 		g->offset_cap = cap;
 	}
-	if (group_table_reserve(&g->offset_table, cnt))
-		return -ENOMEM;
 	for (uint32_t i = 0; i < cnt; i++) {
 		struct group_offset_entry *e = malloc(sizeof(*e) + o[i].metadata_len + 1);
 
@@ -139,7 +141,7 @@ int group_offset_put(struct group *g, const struct group_offset *o)
 	fill(e, o);
 	old = find(g, o->topic_id, o->partition);
 	if (old) {
-		group_table_remove(&g->offset_table, place_of(old));
+		hash_table_remove(&g->offset_table, &old->link);
 		e->idx = old->idx;
 		g->offset_bytes -= entry_memory(old->o.metadata_len);
 		free(old);
@@ -149,7 +151,7 @@ int group_offset_put(struct group *g, const struct group_offset *o)
 	}
 	g->offsets[e->idx] = e;
 	g->offset_bytes += entry_memory(o->metadata_len);
-	group_table_put(&g->offset_table, place_of(e));
+	hash_table_add(&g->offset_table, &e->link, hash_of(e->o.topic_id, e->o.partition));
 	return 0;
 }
 
@@ -159,7 +161,7 @@ void group_offset_drop(struct group *g, const uint8_t topic_id[16], uint32_t par
 
 	if (!e)
 		return;
-	group_table_remove(&g->offset_table, place_of(e));
+	hash_table_remove(&g->offset_table, &e->link);
 	g->offsets[e->idx] = g->offsets[--g->offset_cnt];
 	g->offsets[e->idx]->idx = e->idx;
 	g->offset_bytes -= entry_memory(e->o.metadata_len);
@@ -172,17 +174,16 @@ void group_offsets_free(struct group *g)
 	for (uint32_t i = 0; i < g->offset_cnt; i++)
 		free(g->offsets[i]);
 	free(g->offsets);
-	group_table_fini(&g->offset_table);
+	hash_table_fini(&g->offset_table);
 }
 
 /* ---- Who may ---- */
 
 static const char *topic_name(const struct group *g, const uint8_t topic_id[16])
 {
-	const struct group_place *at =
-		group_table_find(&g->topic_ids, topic_id, GROUP_NO_PARTITION);
+	const struct group_topic *t = group_topic_by_id(g, topic_id);
 
-	return at ? LIST_ENTRY(at, struct group_topic, place)->name : "the topic";
+	return t ? t->name : "the topic";
 }
 
 static int check_words(const struct group *g, const struct group_who *who, char *ret_sentence)
@@ -344,7 +345,7 @@ void group_member_failed(struct group *g, int64_t now_ms, const struct group_mem
 	LIST_FOREACH(pos, &m->parts) {
 		const struct group_part *p = LIST_ENTRY(pos, struct group_part, node);
 
-		group_on_failed(g, now_ms, p->topic->place.topic_id, p->partition);
+		group_on_failed(g, now_ms, p->topic->id, p->partition);
 	}
 }
 

@@ -318,7 +318,7 @@ void group_state_encode(const struct group *g, uint32_t broker, uint64_t incarna
 
 		if (!t->part_cnt)
 			continue;
-		buf_put(out, t->place.topic_id, 16);
+		buf_put(out, t->id, 16);
 		buf_put_le32(out, t->part_cnt);
 		buf_put_word8(out, word_of(t->name));
 	}
@@ -373,7 +373,7 @@ static int load_topic(struct loader *l, uint32_t i)
 		return -EBADMSG;
 	if (i && strcmp(l->topics[i - 1]->name, name) >= 0)
 		return -EBADMSG;
-	if (group_table_find(&l->g->topic_ids, id, GROUP_NO_PARTITION))
+	if (group_topic_by_id(l->g, id))
 		return -EBADMSG;
 	r = group_topic_new(l->g, name, &l->topics[i]);
 	if (r)

@@ -8,6 +8,9 @@
  */
 #include "daemon/coordinators/core/group_impl.h"
 
+#include "lib/base/array.h"
+#include "lib/base/hash.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -67,17 +70,18 @@ bool group_part_is_done(const struct group *g, const struct group_part *p)
 
 static uint32_t topic_from(const struct group *g, const char *name)
 {
-	uint32_t lo = 0, hi = g->topic_cnt;
+	return ARRAY_SEARCH(i, 0, g->topic_cnt, strcmp(g->topics[i]->name, name) < 0);
+}
 
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
+struct group_topic *group_topic_by_id(const struct group *g, const uint8_t id[16])
+{
+	TABLE_FOREACH(pos, &g->topic_ids, (uint32_t)hash_xxh3(id, 16)) {
+		struct group_topic *t = CONTAINER_OF(pos, struct group_topic, by_id);
 
-		if (strcmp(g->topics[mid]->name, name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
+		if (!memcmp(t->id, id, 16))
+			return t;
 	}
-	return lo;
+	return NULL;
 }
 
 struct group_topic *group_topic_find(const struct group *g, const char *name)
@@ -101,23 +105,14 @@ int group_topic_new(struct group *g, const char *name, struct group_topic **ret)
 	/* Records number topics by 16 bits. */
 	if (g->topic_cnt >= UINT16_MAX)
 		return -ENOMEM;
-	if (g->topic_cnt == g->topic_cap) {
-		uint32_t cap = g->topic_cap ? g->topic_cap * 2 : 4;
-		struct group_topic **n = realloc(g->topics, cap * sizeof(struct group_topic *));
-
-		if (!n)
-			return -ENOMEM;
-		g->topics = n;
-		g->topic_cap = cap;
-	}
+	if (ARRAY_RESERVE(g->topics, g->topic_cnt, g->topic_cap, 4))
+		return -ENOMEM;
 	t = calloc(1, sizeof(*t) + len);
 	if (!t)
 		return -ENOMEM;
 	memcpy(t->name, name, len);
-	t->place.partition = GROUP_NO_PARTITION;
-	memmove(g->topics + i + 1, g->topics + i, (g->topic_cnt - i) * sizeof(*g->topics));
+	ARRAY_OPEN_GAP(g->topics, g->topic_cnt, i);
 	g->topics[i] = t;
-	g->topic_cnt++;
 	*ret = t;
 	return 0;
 }
@@ -133,7 +128,7 @@ static void cut_parts(struct group *g, struct group_topic *t, uint32_t part_cnt)
 		return;
 	free(t->parts);
 	t->parts = NULL;
-	group_table_remove(&g->topic_ids, &t->place);
+	hash_table_remove(&g->topic_ids, &t->by_id);
 }
 
 /* Moves a share, with its place in its holder's list. */
@@ -151,7 +146,7 @@ static void move_part(struct group_part *to, struct group_part *from)
 int group_topic_resize(struct group *g, struct group_topic *t, const uint8_t id[16],
 		       uint32_t part_cnt)
 {
-	bool is_new = t->part_cnt && memcmp(t->place.topic_id, id, 16);
+	bool is_new = t->part_cnt && memcmp(t->id, id, 16);
 	uint32_t kept = is_new ? 0 : MIN(t->part_cnt, part_cnt);
 	struct group_part *parts = NULL;
 
@@ -159,8 +154,6 @@ int group_topic_resize(struct group *g, struct group_topic *t, const uint8_t id[
 		if (part_cnt > SCALED(GROUP_SHARE_MAX) - (g->part_cnt - t->part_cnt) ||
 		    (!t->part_cnt && g->topic_ids.cnt == GROUP_KNOWN_MAX))
 			return -ENOSPC;
-		if (group_table_reserve(&g->topic_ids, 1))
-			return -ENOMEM;
 		parts = calloc(part_cnt, sizeof(*parts));
 		if (!parts)
 			return -ENOMEM;
@@ -185,8 +178,8 @@ int group_topic_resize(struct group *g, struct group_topic *t, const uint8_t id[
 	free(t->parts);
 	t->parts = parts;
 	if (!t->part_cnt) {
-		memcpy(t->place.topic_id, id, 16);
-		group_table_put(&g->topic_ids, &t->place);
+		memcpy(t->id, id, 16);
+		hash_table_add(&g->topic_ids, &t->by_id, (uint32_t)hash_xxh3(id, 16));
 	}
 	g->part_cnt += part_cnt - t->part_cnt;
 	t->part_cnt = part_cnt;
@@ -209,12 +202,12 @@ int group_on_topic(struct group *g, const char *topic, const uint8_t id[16], uin
 			return r;
 		group_subs_add(g, t);
 	}
-	if (part_cnt != t->part_cnt || (part_cnt && memcmp(t->place.topic_id, id, 16))) {
+	if (part_cnt != t->part_cnt || (part_cnt && memcmp(t->id, id, 16))) {
 		r = group_topic_resize(g, t, id, part_cnt);
 		if (r && r != -ENOSPC)
 			return r;
 		/* The partitions of an earlier topic with that name must not stay. */
-		if (r && t->part_cnt && memcmp(t->place.topic_id, id, 16) != 0)
+		if (r && t->part_cnt && memcmp(t->id, id, 16) != 0)
 			cut_parts(g, t, 0);
 		g->needs_assign = g->is_changed = true;
 	}
@@ -273,7 +266,7 @@ void group_topics_free(struct group *g)
 	free(g->topics);
 	g->topics = NULL;
 	g->topic_cnt = g->topic_cap = 0;
-	group_table_fini(&g->topic_ids);
+	hash_table_fini(&g->topic_ids);
 }
 
 /* ---- What members hold ---- */
@@ -282,9 +275,7 @@ void group_topics_free(struct group *g)
 static struct group_part *told(const struct group *g, const uint8_t topic_id[16],
 			       uint32_t partition)
 {
-	const struct group_place *at =
-		group_table_find(&g->topic_ids, topic_id, GROUP_NO_PARTITION);
-	struct group_topic *t = at ? LIST_ENTRY(at, struct group_topic, place) : NULL;
+	struct group_topic *t = group_topic_by_id(g, topic_id);
 	struct group_part *p = t && partition < t->part_cnt ? &t->parts[partition] : NULL;
 
 	return p && p->held_gen <= g->written_generation ? p : NULL;
@@ -303,7 +294,7 @@ static void show(const struct group_part *p, struct group_share *ret)
 {
 	*ret = (struct group_share){
 		.topic = p->topic->name,
-		.topic_id = p->topic->place.topic_id,
+		.topic_id = p->topic->id,
 		.partition = p->partition,
 		.holder = p->holder,
 		.target = p->target,

@@ -5,6 +5,7 @@
  * anything of it; until then what is known of it may be out of date, as its changes are not told.
  */
 #include "daemon/coordinators/core/group_impl.h"
+#include "lib/base/array.h"
 #include "lib/base/fund.h"
 #include "lib/base/hash.h"
 
@@ -218,17 +219,7 @@ void group_sub_put(struct group *g, struct group_sub *sub)
 /* The first of the known topics whose name is not before this one. */
 static uint32_t known_from(const struct group_sub *sub, const char *name)
 {
-	uint32_t lo = 0, hi = sub->known_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if (strcmp(sub->known[mid]->name, name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, sub->known_cnt, strcmp(sub->known[i]->name, name) < 0);
 }
 
 static bool knows(const struct group_sub *sub, const struct group_topic *t)
@@ -257,17 +248,7 @@ const char *group_topic_at(const struct group *g, uint32_t slot, uint32_t idx)
 /* The first of those denied whose address is not before this one. */
 static uint32_t denied_from(const struct group_member *m, const struct group_topic *t)
 {
-	uint32_t lo = 0, hi = m->denied_cnt;
-
-	while (lo < hi) {
-		uint32_t mid = lo + (hi - lo) / 2;
-
-		if ((uintptr_t)m->denied[mid] < (uintptr_t)t)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, m->denied_cnt, (uintptr_t)m->denied[i] < (uintptr_t)t);
 }
 
 bool group_member_may(const struct group_member *m, const struct group_topic *t)
@@ -295,14 +276,10 @@ void group_on_access(struct group *g, uint32_t slot, const char *topic, bool may
 		m->denied_cnt--;
 		memmove(m->denied + i, m->denied + i + 1, (m->denied_cnt - i) * sizeof(*m->denied));
 	} else {
-		if (m->denied_cnt == m->denied_cap) {
-			/* It is decided: somebody must not read it. */
-			m->denied_cap = m->denied_cap ? m->denied_cap * 2 : 4;
-			m->denied = fund_realloc(m->denied, m->denied_cap, sizeof(*m->denied));
-		}
-		memmove(m->denied + i + 1, m->denied + i, (m->denied_cnt - i) * sizeof(*m->denied));
+		/* It is decided: somebody must not read it. */
+		ARRAY_RESERVE_FUNDED(m->denied, m->denied_cnt, m->denied_cap, 4);
+		ARRAY_OPEN_GAP(m->denied, m->denied_cnt, i);
 		m->denied[i] = t;
-		m->denied_cnt++;
 	}
 	g->needs_assign = true;
 }

@@ -1,5 +1,6 @@
 #include "daemon/coordinators/groups/coordinator_watch.h"
 
+#include "lib/base/array.h"
 #include "lib/base/fund.h"
 #include "lib/base/name.h"
 
@@ -121,13 +122,9 @@ static void put_in(struct coordinator *c, struct coord_group *g, const struct me
 {
 	uint32_t at = coord_position(c, mg->trash.key ?: mg->name);
 
-	if (c->group_cnt == c->group_cap) {
-		c->group_cap = c->group_cap ? c->group_cap * 2 : 64;
-		c->groups = fund_realloc(c->groups, c->group_cap, sizeof(*c->groups));
-	}
-	memmove(c->groups + at + 1, c->groups + at, (c->group_cnt - at) * sizeof(*c->groups));
+	ARRAY_RESERVE_FUNDED(c->groups, c->group_cnt, c->group_cap, 64);
+	ARRAY_OPEN_GAP(c->groups, c->group_cnt, at);
 	c->groups[at] = g;
-	c->group_cnt++;
 	snprintf(g->be.name, sizeof(g->be.name), "%s", mg->name);
 	free(g->be.key);
 	g->be.key = mg->trash.key ? fund_strndup(mg->trash.key, TRASH_KEY_LEN) : NULL;
