@@ -60,7 +60,7 @@ static bool may_configure(const struct proposal *p, const struct metadata_topic 
 	bool adds = false, moves, only_adds = true, only_moves = true;
 
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		const struct topic_change *c = &cmd->changes[i];
+		const struct setting_change *c = &cmd->changes[i];
 
 		adds |= c->setting == TOPIC_NUM_PARTITIONS && c->num > t->partition_cnt;
 		only_adds &= c->setting == TOPIC_NUM_PARTITIONS;

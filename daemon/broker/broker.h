@@ -137,7 +137,7 @@ MUST_CHECK int broker_sweep(struct broker *b);
 /* be_topic_create() with a setting of its own, which may be NULL. */
 MUST_CHECK int broker_topic_create_with(struct broker *b, const char *name,
 					const struct be_caller *c, uint32_t mode,
-					const struct topic_change *setting,
+					const struct setting_change *setting,
 					struct completion *token, struct be_why *why);
 
 /* Removes a topic that has left the metadata without being deleted, and keeps its files. */

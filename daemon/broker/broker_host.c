@@ -41,7 +41,7 @@ static int topic_create(struct host *host, const char *name, const struct be_cal
 static int dlq_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,
 		      struct be_why *why)
 {
-	const struct topic_change unlimited = { .setting = TOPIC_RETENTION_MS, .num = -1 };
+	const struct setting_change unlimited = { .setting = TOPIC_RETENTION_MS, .num = -1 };
 
 	return mirrors_check_name(host->mirrors, name, why)
 		       ?: broker_topic_create_with(broker_of(host), name, c, mode, &unlimited, NULL,

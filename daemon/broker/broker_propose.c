@@ -17,8 +17,8 @@
 /* The state machine cannot know a broker's settings, so the default becomes the topic's own. */
 static void add_default_factor(const struct broker *b, struct metadata_cmd *cmd)
 {
-	struct topic_change change = { .setting = TOPIC_REPLICATION_FACTOR,
-				       .num = config_factor(&b->host.options->config) };
+	struct setting_change change = { .setting = TOPIC_REPLICATION_FACTOR,
+					 .num = config_factor(&b->host.options->config) };
 	unsigned i = 0;
 
 	if ((cmd->kind != METADATA_CREATE && cmd->kind != METADATA_CREATE_SET) || !change.num ||
@@ -42,7 +42,7 @@ static void drop_idle_resets(struct broker *b, struct metadata_cmd *cmd)
 	unsigned cnt = 0;
 
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		const struct topic_change *c = &cmd->changes[i];
+		const struct setting_change *c = &cmd->changes[i];
 		bool is_new = c->setting == TOPIC_SCHEMA || topic_setting_is_optional(c->setting);
 
 		if (!is_new || !c->reset || (t && t->own.set[c->setting]))
@@ -51,7 +51,7 @@ static void drop_idle_resets(struct broker *b, struct metadata_cmd *cmd)
 	cmd->change_cnt = cnt;
 }
 
-static struct topic_change *find_change(struct metadata_cmd *cmd, enum topic_setting s)
+static struct setting_change *find_change(struct metadata_cmd *cmd, enum topic_setting s)
 {
 	for (unsigned i = 0; i < cmd->change_cnt; i++)
 		if (cmd->changes[i].setting == s)
@@ -64,20 +64,20 @@ static struct topic_change *find_change(struct metadata_cmd *cmd, enum topic_set
 static void keep_unlimited_age(const struct metadata *md, struct metadata_cmd *cmd)
 {
 	const struct metadata_topic *t = metadata_find_topic_id(md, cmd->topic_id);
-	const struct topic_change *index = find_change(cmd, TOPIC_KEY_INDEX);
-	struct topic_change *limit = find_change(cmd, TOPIC_RETENTION_MS);
+	const struct setting_change *index = find_change(cmd, TOPIC_KEY_INDEX);
+	struct setting_change *limit = find_change(cmd, TOPIC_RETENTION_MS);
 
 	if (!t || !t->own.key_index || !index || (!index->reset && index->num) ||
 	    t->own.set[TOPIC_RETENTION_MS] || (limit && !limit->reset))
 		return;
 	if (!limit)
 		limit = &cmd->changes[cmd->change_cnt++];
-	*limit = (struct topic_change){ .setting = TOPIC_RETENTION_MS, .num = -1 };
+	*limit = (struct setting_change){ .setting = TOPIC_RETENTION_MS, .num = -1 };
 }
 
 static bool enables_tiering(struct metadata_cmd *cmd, const struct metadata_topic *t)
 {
-	const struct topic_change *c = find_change(cmd, TOPIC_REMOTE_STORAGE);
+	const struct setting_change *c = find_change(cmd, TOPIC_REMOTE_STORAGE);
 
 	return c && topic_change_needs_tiering(c) && !(t && t->own.remote_storage);
 }
@@ -87,7 +87,7 @@ static bool enables_tiering(struct metadata_cmd *cmd, const struct metadata_topi
 static void add_default_policy(const struct broker *b, struct metadata_cmd *cmd,
 			       const struct metadata_topic *t)
 {
-	struct topic_change *c = find_change(cmd, TOPIC_CLEANUP_POLICY);
+	struct setting_change *c = find_change(cmd, TOPIC_CLEANUP_POLICY);
 	int64_t policy = b->host.topic_defaults.cleanup_policy;
 
 	if (policy == CLEANUP_DELETE ||
@@ -95,7 +95,7 @@ static void add_default_policy(const struct broker *b, struct metadata_cmd *cmd,
 		return;
 	if (!c)
 		c = &cmd->changes[cmd->change_cnt++];
-	*c = (struct topic_change){ .setting = TOPIC_CLEANUP_POLICY, .num = policy };
+	*c = (struct setting_change){ .setting = TOPIC_CLEANUP_POLICY, .num = policy };
 }
 
 static int prepare_tiering(struct broker *b, struct metadata_cmd *cmd,
@@ -129,7 +129,7 @@ static void avoid_down_brokers(const struct metadata *md, struct metadata_cmd *c
 	if (!adds && cmd->kind != METADATA_CONFIG)
 		return;
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		const struct topic_change *c = &cmd->changes[i];
+		const struct setting_change *c = &cmd->changes[i];
 
 		adds |= c->setting == TOPIC_NUM_PARTITIONS && c->num > t.partition_cnt;
 		if (c->setting != TOPIC_REPLICATION_FACTOR)
@@ -165,8 +165,8 @@ static uint64_t added_bytes(const struct broker *b, const struct metadata *md,
 			    struct metadata_cmd *cmd)
 {
 	const struct metadata_topic *old = metadata_find_topic_id(md, cmd->topic_id);
-	const struct topic_change *cnt = find_change(cmd, TOPIC_NUM_PARTITIONS);
-	const struct topic_change *factor = find_change(cmd, TOPIC_REPLICATION_FACTOR);
+	const struct setting_change *cnt = find_change(cmd, TOPIC_NUM_PARTITIONS);
+	const struct setting_change *factor = find_change(cmd, TOPIC_REPLICATION_FACTOR);
 	struct metadata_topic t = old ? *old : (struct metadata_topic){ 0 };
 	int64_t wanted = cnt ? cnt->num : cmd->partition_cnt;
 

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 int broker_topic_create_with(struct broker *b, const char *name, const struct be_caller *c,
-			     uint32_t mode, const struct topic_change *setting,
+			     uint32_t mode, const struct setting_change *setting,
 			     struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = setting ? METADATA_CREATE_SET : METADATA_CREATE,
@@ -53,7 +53,7 @@ int be_topic_delete(struct host *host, struct be_topic *t, const struct be_calle
 }
 
 /* As in Kafka, adding partitions is not a change of settings. */
-static enum acl_op topic_change_op(const struct topic_change *change, uint32_t partition_cnt)
+static enum acl_op topic_change_op(const struct setting_change *change, uint32_t partition_cnt)
 {
 	return change->setting == TOPIC_NUM_PARTITIONS && change->num != partition_cnt
 		       ? ACL_ALTER

@@ -225,7 +225,7 @@ bool host_new_schema(const struct host *host, const struct metadata_cmd *cmd,
 
 	*ret = '\0';
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		const struct topic_change *c = &cmd->changes[i];
+		const struct setting_change *c = &cmd->changes[i];
 
 		if (c->setting == TOPIC_SCHEMA && !c->reset && c->text_len)
 			snprintf(ret, TOPIC_NAME_MAX + 1, "%.*s", (int)c->text_len, c->text);

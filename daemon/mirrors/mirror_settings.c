@@ -126,7 +126,7 @@ static bool is_followed(const struct link *l, int i, const struct mirror_row *ro
 	       (following[i] < IF_SET || row->num[0]);
 }
 
-static int read_override(const struct link *l, enum topic_setting i, struct topic_change *ret,
+static int read_override(const struct link *l, enum topic_setting i, struct setting_change *ret,
 			 char ret_message[SENTENCE_MAX])
 {
 	const char *name = topic_settings[i].name;
@@ -147,7 +147,7 @@ bool mirror_setting_differs(const struct run *r, const struct mirror_row *row, s
 {
 	const struct link *l = r->link;
 	int i = find_setting(row);
-	struct topic_change local;
+	struct setting_change local;
 	char unused[SENTENCE_MAX];
 	int64_t value = 0;
 	enum fit fit;
@@ -176,9 +176,9 @@ bool mirror_setting_differs(const struct run *r, const struct mirror_row *row, s
 	return true;
 }
 
-static bool is_in_effect(const struct metadata_topic *t, const struct topic_change *wanted)
+static bool is_in_effect(const struct metadata_topic *t, const struct setting_change *wanted)
 {
-	struct topic_change own;
+	struct setting_change own;
 
 	if (!t || !t->own.set[wanted->setting])
 		return wanted->reset;
@@ -199,7 +199,7 @@ static bool may_index(const struct metadata_topic *t)
 }
 
 /* After a migration from Kafka, an inherited limit spares the jobs of this cluster's queues. */
-static bool is_default_age(const struct link *l, const struct topic_change *c)
+static bool is_default_age(const struct link *l, const struct setting_change *c)
 {
 	return c->setting == TOPIC_RETENTION_MS && !l->settings.topic[c->setting].len &&
 	       c->num >= 0 && c->num == l->all->host->topic_defaults.retention_ms;
@@ -239,7 +239,7 @@ int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, 
 	if (metadata_version(run_metadata(r)) >= topic_settings[TOPIC_RESUMABLE_START].since)
 		values[TOPIC_RESUMABLE_START] = word_of(r->is_topicfs ? "manual" : "zero");
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
-		struct topic_change change = { .setting = i };
+		struct setting_change change = { .setting = i };
 		int err = 0;
 
 		if (l->settings.topic[i].len)
@@ -258,7 +258,7 @@ int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, 
 		if (i == TOPIC_KEY_INDEX && change.num && !may_index(t))
 			continue;
 		if (inherits_age && is_default_age(l, &change))
-			change = (struct topic_change){ .setting = i, .reset = true };
+			change = (struct setting_change){ .setting = i, .reset = true };
 		if (!err && !is_in_effect(t, &change))
 			cmd->changes[cmd->change_cnt++] = change;
 	}

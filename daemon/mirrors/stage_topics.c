@@ -343,7 +343,7 @@ static int update(struct run *r, const struct source_topic *s, const struct meta
 			     "key.index=false in the mirror's config");
 	if (s->partition_cnt > t->partition_cnt && !t->own.key_index) {
 		cmd.changes[cmd.change_cnt++] =
-			(struct topic_change){ TOPIC_NUM_PARTITIONS, .num = s->partition_cnt };
+			(struct setting_change){ TOPIC_NUM_PARTITIONS, .num = s->partition_cnt };
 	} else if (has_new_perms(r, s, t)) {
 		cmd.kind = METADATA_PERMS;
 		cmd.perms_mask = METADATA_UID | METADATA_GID | METADATA_MODE;

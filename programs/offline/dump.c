@@ -169,29 +169,14 @@ static void put_change(struct buf *b, const struct setting *s, bool reset, int64
 		json_text_put_i64(b, num);
 }
 
-static void put_changes(struct buf *b, const struct metadata_cmd *c)
+static void put_changes(struct buf *b, const struct setting *table,
+			const struct setting_change *changes, unsigned cnt)
 {
 	put_name(b, "settings");
 	buf_put_u8(b, '{');
-	for (unsigned i = 0; i < c->change_cnt; i++) {
-		const struct topic_change *t = &c->changes[i];
-
-		buf_put_str(b, i ? "," : "");
-		put_change(b, &topic_settings[t->setting], t->reset, t->num, t->text, t->text_len);
-	}
-	buf_put_u8(b, '}');
-}
-
-static void put_group_changes(struct buf *b, const struct metadata_cmd *c)
-{
-	put_name(b, "settings");
-	buf_put_u8(b, '{');
-	for (unsigned i = 0; i < c->group_change_cnt; i++) {
-		const struct group_change *g = &c->group_changes[i];
-
-		buf_put_str(b, i ? "," : "");
-		put_change(b, &group_setting_table[g->setting], g->reset, g->num, g->text,
-			   g->text_len);
+	for (const struct setting_change *c = changes; c < changes + cnt; c++) {
+		buf_put_str(b, c > changes ? "," : "");
+		put_change(b, &table[c->setting], c->reset, c->num, c->text, c->text_len);
 	}
 	buf_put_u8(b, '}');
 }
@@ -383,7 +368,7 @@ static void put_create(struct buf *b, const struct metadata_cmd *c)
 	put_i64(b, "partitions", c->partition_cnt);
 	put_perms(b, c, METADATA_UID | METADATA_GID | METADATA_MODE);
 	if (c->kind != METADATA_CREATE)
-		put_changes(b, c);
+		put_changes(b, topic_settings, c->changes, c->change_cnt);
 	if (metadata_cmd_creates_mirror(c))
 		put_bool(b, "mirror", true);
 }
@@ -459,14 +444,14 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 	case METADATA_GROUP_DELETE ... METADATA_GROUP_PERMS:
 		put_id(b, "group_id", c->group_id);
 		if (c->kind == METADATA_GROUP_CONFIG)
-			put_group_changes(b, c);
+			put_changes(b, group_setting_table, c->group_changes, c->group_change_cnt);
 		if (c->kind == METADATA_GROUP_PERMS)
 			put_perms(b, c, c->perms_mask);
 		break;
 	case METADATA_DELETE ... METADATA_PERMS:
 		put_id(b, "topic_id", c->topic_id);
 		if (c->kind == METADATA_CONFIG)
-			put_changes(b, c);
+			put_changes(b, topic_settings, c->changes, c->change_cnt);
 		if (c->kind == METADATA_PERMS)
 			put_perms(b, c, c->perms_mask);
 		break;

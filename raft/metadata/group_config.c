@@ -30,13 +30,8 @@ static const struct setting_refusal refusals[] = {
 };
 /* clang-format on */
 
-/* A slice of an own name in sentences is cut to that. */
-static int shown(size_t len)
-{
-	return (int)MIN(len, (size_t)64);
-}
-
-static int check_dlq(const char *text, size_t len, char ret_sentence[SENTENCE_MAX])
+static int check_dlq(unsigned setting, const char *text, size_t len,
+		     char ret_sentence[SENTENCE_MAX])
 {
 	char name[TOPIC_NAME_MAX + 1];
 
@@ -44,7 +39,7 @@ static int check_dlq(const char *text, size_t len, char ret_sentence[SENTENCE_MA
 		return 0;
 	if (topic_name_check_len(text, len))
 		return sentence_refuse(ret_sentence, "dlq must be a topic name, not \"%.*s\"",
-				       shown(len), text);
+				       (int)MIN(len, (size_t)64), text);
 	memcpy(name, text, len);
 	name[len] = '\0';
 	if (topic_name_is_internal(name))
@@ -53,73 +48,8 @@ static int check_dlq(const char *text, size_t len, char ret_sentence[SENTENCE_MA
 	return 0;
 }
 
-static int parse_line(const struct setting_line *l, struct group_change *ret,
-		      char ret_sentence[SENTENCE_MAX])
-{
-	int idx = setting_find(group_setting_table, GROUP_SETTING_CNT, l->name, l->name_len),
-	    err = 0;
-	struct group_change c = { 0 };
-
-	if (idx < 0)
-		return setting_refuse_unknown(group_setting_table, GROUP_SETTING_CNT, refusals,
-					      ARRAY_CNT(refusals), l->name, l->name_len,
-					      ret_sentence);
-	c.setting = (enum group_setting)idx;
-	c.reset = !l->value_len;
-	if (c.setting == GROUP_DLQ) {
-		c.text = l->value;
-		c.text_len = l->value_len;
-		err = check_dlq(c.text, c.text_len, ret_sentence);
-	} else if (!c.reset) {
-		err = setting_parse(&group_setting_table[idx], l->value, l->value_len, &c.num,
-				    ret_sentence);
-	}
-	if (!err)
-		*ret = c;
-	return err;
-}
-
-int group_config_parse(const char *text, size_t len,
-		       struct group_change ret_changes[GROUP_CHANGE_MAX], unsigned *ret_cnt,
-		       char ret_sentence[SENTENCE_MAX])
-{
-	struct group_change changes[GROUP_SETTING_CNT], change;
-	struct setting_line line;
-	bool seen[GROUP_SETTING_CNT] = { 0 };
-	unsigned cnt = 0;
-	size_t pos = 0;
-	int more, err;
-
-	while ((more = setting_next_line(text, len, &pos, &line, ret_sentence)) > 0) {
-		err = parse_line(&line, &change, ret_sentence);
-		if (err)
-			return err;
-		changes[change.setting] = change;
-		seen[change.setting] = true;
-	}
-	if (more < 0)
-		return more;
-	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++)
-		if (seen[i])
-			ret_changes[cnt++] = changes[i];
-	*ret_cnt = cnt;
-	return 0;
-}
-
-int group_change_check(const struct group_change *change, char ret_sentence[SENTENCE_MAX])
-{
-	const struct setting *s;
-
-	if ((unsigned)change->setting >= GROUP_SETTING_CNT)
-		return sentence_refuse(ret_sentence, "no such setting");
-	s = &group_setting_table[change->setting];
-	if (s->type == SETTING_TEXT)
-		return check_dlq(change->text, change->text_len, ret_sentence);
-	if (!change->reset && !setting_is_valid(s, change->num))
-		return sentence_refuse(ret_sentence, "%s: %lld is out of range", s->name,
-				       (long long)change->num);
-	return 0;
-}
+const struct setting_rules group_rules = { group_setting_table, GROUP_SETTING_CNT, refusals,
+					   ARRAY_CNT(refusals), check_dlq };
 
 static int default_dlq(const char *group, char ret_topic[TOPIC_NAME_MAX + 1],
 		       char ret_sentence[SENTENCE_MAX])
@@ -137,14 +67,14 @@ static int default_dlq(const char *group, char ret_topic[TOPIC_NAME_MAX + 1],
 }
 
 int group_changes_fit(const char *group, const struct group_config *own,
-		      const struct group_change *changes, unsigned cnt,
+		      const struct setting_change *changes, unsigned cnt,
 		      char ret_sentence[SENTENCE_MAX])
 {
 	bool is_limited = own->max_deliveries > 0, has_dlq = own->dlq;
 	char topic[TOPIC_NAME_MAX + 1];
 
 	for (unsigned i = 0; i < cnt; i++) {
-		const struct group_change *c = &changes[i];
+		const struct setting_change *c = &changes[i];
 
 		if (c->setting == GROUP_MAX_DELIVERIES)
 			is_limited = !c->reset && c->num > 0;
@@ -154,7 +84,7 @@ int group_changes_fit(const char *group, const struct group_config *own,
 	return is_limited && !has_dlq ? default_dlq(group, topic, ret_sentence) : 0;
 }
 
-void group_config_put(struct group_config *own, const struct group_change *change)
+void group_config_put(struct group_config *own, const struct setting_change *change)
 {
 	const struct setting *s = &group_setting_table[change->setting];
 	bool reset = change->reset;

@@ -39,45 +39,23 @@ static_assert(GROUP_SETTING_CNT <= UINT8_MAX, "the metadata stores their count i
 
 /* The table, indexed by enum group_setting. */
 extern const struct setting group_setting_table[GROUP_SETTING_CNT];
-
-/* One setting to change. */
-struct group_change {
-	enum group_setting setting;
-	bool reset; /* "name=": back to the default */
-	int64_t num;
-	const char *text; /* dlq, borrowed from what was parsed; text_len 0: none */
-	size_t text_len;
-};
+extern const struct setting_rules group_rules;
 
 /* A setting that stands twice in one write counts once, the last time. */
 #define GROUP_CHANGE_MAX GROUP_SETTING_CNT
 
 /*
- * Parses what was written to `config`: "name=value" lines, blanks around both trimmed; blank lines
- * and lines that begin with '#' are passed over. All or none: 0 and the changes in table order
- * (*ret_cnt may be 0), or -EINVAL and the sentence for /errors.
- */
-MUST_CHECK int group_config_parse(const char *text, size_t len,
-				  struct group_change ret_changes[GROUP_CHANGE_MAX],
-				  unsigned *ret_cnt, char ret_sentence[SENTENCE_MAX]);
-/*
- * Checks a change that did not come from group_config_parse() here (but from a stored command)
- * against the table. 0 or -EINVAL with a sentence.
- */
-MUST_CHECK int group_change_check(const struct group_change *change,
-				  char ret_sentence[SENTENCE_MAX]);
-/*
  * Whether checked changes leave the own config of the group of that name sound: where
  * max.deliveries is set there is a topic for the dead letters. 0 or -EINVAL with a sentence.
  */
 MUST_CHECK int group_changes_fit(const char *group, const struct group_config *own,
-				 const struct group_change *changes, unsigned cnt,
+				 const struct setting_change *changes, unsigned cnt,
 				 char ret_sentence[SENTENCE_MAX]);
 /*
  * Applies one checked change to an own config. Out of memory stops the process
  * (raft/metadata/metadata.h says why).
  */
-void group_config_put(struct group_config *own, const struct group_change *change);
+void group_config_put(struct group_config *own, const struct setting_change *change);
 
 /* Own values over the defaults of a wire version. Borrows own's text until own changes. */
 void group_config_merge(const struct group_config *own, unsigned version, struct group_config *ret);
@@ -89,10 +67,10 @@ MUST_CHECK int group_config_dlq(const struct group_config *config, const char *g
 				char ret_topic[TOPIC_NAME_MAX + 1],
 				char ret_sentence[SENTENCE_MAX]);
 /*
- * Appends all settings, own ones first, as "name=value" lines that group_config_parse() takes back.
- * Only a queue shows the defaults of the settings for queues. Later settings appear only if set.
- * effective: from group_config_merge(). dlq is shown as group_config_dlq() says it; empty where
- * there is none.
+ * Appends all settings, own ones first, as "name=value" lines that setting_changes_parse() takes
+ * back. Only a queue shows the defaults of the settings for queues. Later settings appear only if
+ * set. effective: from group_config_merge(). dlq is shown as group_config_dlq() says it; empty
+ * where there is none.
  */
 void group_config_print(const struct group_config *effective, const char *group, struct buf *out);
 /* Frees the text of an own config. Takes NULL. */

@@ -181,7 +181,7 @@ uint64_t metadata_basis(const struct metadata_topic *t)
 
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
 		const char *name = topic_settings[i].name;
-		struct topic_change c;
+		struct setting_change c;
 		uint64_t hash;
 
 		if (!t->own.set[i])
@@ -274,7 +274,7 @@ struct metadata_broker *metadata_register(struct metadata *md, const struct meta
 static void put_changes(struct metadata_topic *t, const struct metadata_cmd *cmd)
 {
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		const struct topic_change *c = &cmd->changes[i];
+		const struct setting_change *c = &cmd->changes[i];
 
 		topic_config_put(&t->own, c);
 		if (c->setting == TOPIC_NUM_PARTITIONS) {
@@ -423,7 +423,7 @@ const struct upgrade_state *metadata_upgrade(const struct metadata *md)
 /* Running consumers depend on the default that the groups had before commit=shell. */
 static void pin_commit_modes(struct metadata *md)
 {
-	const struct group_change change = { .setting = GROUP_COMMIT, .num = COMMIT_NEXT_READ };
+	const struct setting_change change = { .setting = GROUP_COMMIT, .num = COMMIT_NEXT_READ };
 
 	for (uint32_t i = 0; i < metadata_group_cnt(md); i++) {
 		struct metadata_group *g = metadata_group(md, metadata_group_at(md, i)->id);

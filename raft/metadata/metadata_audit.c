@@ -114,7 +114,7 @@ static int check_space(const struct metadata *md, const struct metadata_cmd *cmd
 }
 
 /* Whether the writer of the audit topic can work with the setting. */
-static bool is_harmless(const struct topic_change *c)
+static bool is_harmless(const struct setting_change *c)
 {
 	switch (c->setting) {
 	case TOPIC_NUM_PARTITIONS:

@@ -133,11 +133,11 @@ static void put_settings(struct writer *w)
 
 	put_key(w, "settings");
 	buf_put_u8(&w->text, '{');
-	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++)
+	for (const struct setting_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++)
 		put_setting(w, &topic_settings[c->setting], c->reset, c->num,
 			    (struct word){ c->text, c->text_len });
 	for (unsigned i = 0; i < cmd->group_change_cnt; i++) {
-		const struct group_change *c = &cmd->group_changes[i];
+		const struct setting_change *c = &cmd->group_changes[i];
 
 		put_setting(w, &group_setting_table[c->setting], c->reset, c->num,
 			    (struct word){ c->text, c->text_len });

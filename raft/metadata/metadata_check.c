@@ -138,7 +138,8 @@ static int check_key_index(const struct metadata_topic *t, const struct metadata
 	bool was_indexed = t && t->own.key_index, is_indexed = was_indexed;
 	bool has_hot_keys = t && t->own.hot_keys;
 
-	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++) {
+	for (const struct setting_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt;
+	     c++) {
 		if (c->setting == TOPIC_KEY_INDEX)
 			is_indexed = !c->reset && c->num;
 		if (c->setting == TOPIC_HOT_KEYS)
@@ -163,7 +164,8 @@ static int check_late_key_index(const struct metadata *md, const struct metadata
 
 	if (!t || t->own.key_index)
 		return 0;
-	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++) {
+	for (const struct setting_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt;
+	     c++) {
 		if (c->setting == TOPIC_KEY_INDEX)
 			enables = !c->reset && c->num;
 		has_several |= c->setting == TOPIC_NUM_PARTITIONS && c->num > 1;
@@ -180,7 +182,7 @@ static int check_changes(const struct metadata *md, uint32_t partition_cnt,
 			 const struct metadata_cmd *cmd, char ret_sentence[SENTENCE_MAX])
 {
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		const struct topic_change *c = &cmd->changes[i];
+		const struct setting_change *c = &cmd->changes[i];
 		int err = topic_change_check(c, ret_sentence);
 
 		if (!err && c->setting == TOPIC_REPLICATION_FACTOR && !c->reset)
@@ -299,7 +301,7 @@ static int check_group(const struct metadata *md, const struct metadata_cmd *cmd
 	if (cmd->kind == METADATA_GROUP_DELETE)
 		return 0;
 	for (unsigned i = 0; i < cmd->group_change_cnt; i++) {
-		int err = group_change_check(&cmd->group_changes[i], ret_sentence);
+		int err = setting_change_check(&group_rules, &cmd->group_changes[i], ret_sentence);
 
 		if (err)
 			return err;

@@ -2,75 +2,34 @@
 
 #include <errno.h>
 
-static void put_change(struct buf *out, const struct setting *s, bool reset, int64_t num,
-		       const char *text, size_t text_len)
+void metadata_put_change(struct buf *out, const struct setting_rules *rules,
+			 const struct setting_change *change)
 {
-	if (reset)
-		text_len = 0;
-	PRE(text_len <= UINT16_MAX);
-	metadata_put_str(out, s->name);
-	buf_put_u8(out, reset);
-	buf_put_le64(out, (uint64_t)num);
-	buf_put_le16(out, (uint16_t)text_len);
-	buf_put(out, text, text_len);
+	PRE(change->setting < rules->cnt);
+	metadata_put_str(out, rules->table[change->setting].name);
+	buf_put_u8(out, change->reset);
+	buf_put_le64(out, (uint64_t)change->num);
+	buf_put_word16(out, (struct word){ change->text, change->reset ? 0 : change->text_len });
 }
 
-/* The index of the setting in the table, or a negative errno. */
-static int get_change(struct cursor *c, const struct setting *table, size_t cnt, bool *ret_reset,
-		      int64_t *ret_num, const char **ret_text, size_t *ret_text_len)
+int metadata_get_change(struct cursor *c, const struct setting_rules *rules,
+			struct setting_change *ret)
 {
 	char name[METADATA_STR_MAX + 1];
 	uint8_t reset;
 	int idx;
 
 	metadata_get_str(c, METADATA_STR_MAX, name);
+	idx = setting_find(rules->table, rules->cnt, name, strlen(name));
 	reset = cur_get_u8(c);
-	*ret_reset = reset != 0;
-	*ret_num = (int64_t)cur_get_le64(c);
-	*ret_text_len = cur_get_le16(c);
-	*ret_text = cur_get(c, *ret_text_len);
+	ret->setting = (unsigned)idx;
+	ret->reset = reset != 0;
+	ret->num = (int64_t)cur_get_le64(c);
+	ret->text_len = cur_get_le16(c);
+	ret->text = cur_get(c, ret->text_len);
 	if (reset > 1)
 		c->err = -EBADMSG;
-	if (c->err)
-		return c->err;
-	idx = setting_find(table, cnt, name, strlen(name));
-	return idx < 0 ? -EPROTONOSUPPORT : idx;
-}
-
-void metadata_put_change(struct buf *out, const struct topic_change *change)
-{
-	PRE(change->setting < TOPIC_SETTING_CNT);
-	put_change(out, &topic_settings[change->setting], change->reset, change->num, change->text,
-		   change->text_len);
-}
-
-int metadata_get_change(struct cursor *c, struct topic_change *ret)
-{
-	int idx = get_change(c, topic_settings, TOPIC_SETTING_CNT, &ret->reset, &ret->num,
-			     &ret->text, &ret->text_len);
-
-	if (idx < 0)
-		return idx;
-	ret->setting = (enum topic_setting)idx;
-	return 0;
-}
-
-void metadata_put_group_change(struct buf *out, const struct group_change *change)
-{
-	PRE(change->setting < GROUP_SETTING_CNT);
-	put_change(out, &group_setting_table[change->setting], change->reset, change->num,
-		   change->text, change->text_len);
-}
-
-int metadata_get_group_change(struct cursor *c, struct group_change *ret)
-{
-	int idx = get_change(c, group_setting_table, GROUP_SETTING_CNT, &ret->reset, &ret->num,
-			     &ret->text, &ret->text_len);
-
-	if (idx < 0)
-		return idx;
-	ret->setting = (enum group_setting)idx;
-	return 0;
+	return c->err ?: idx < 0 ? -EPROTONOSUPPORT : 0;
 }
 
 static void put_broker(struct buf *out, const struct metadata_cmd *cmd)
@@ -91,20 +50,13 @@ static void put_owner(struct buf *out, const struct metadata_cmd *cmd)
 	buf_put_le16(out, cmd->mode);
 }
 
-static void put_changes(struct buf *out, const struct metadata_cmd *cmd)
+static void put_changes(struct buf *out, const struct setting_rules *rules,
+			const struct setting_change *changes, unsigned cnt)
 {
-	PRE(cmd->change_cnt <= TOPIC_CHANGE_MAX);
-	buf_put_u8(out, (uint8_t)cmd->change_cnt);
-	for (unsigned i = 0; i < cmd->change_cnt; i++)
-		metadata_put_change(out, &cmd->changes[i]);
-}
-
-static void put_group_changes(struct buf *out, const struct metadata_cmd *cmd)
-{
-	PRE(cmd->group_change_cnt <= GROUP_CHANGE_MAX);
-	buf_put_u8(out, (uint8_t)cmd->group_change_cnt);
-	for (unsigned i = 0; i < cmd->group_change_cnt; i++)
-		metadata_put_group_change(out, &cmd->group_changes[i]);
+	PRE(cnt <= rules->cnt);
+	buf_put_u8(out, (uint8_t)cnt);
+	for (unsigned i = 0; i < cnt; i++)
+		metadata_put_change(out, rules, &changes[i]);
 }
 
 static bool has_id(enum metadata_kind kind)
@@ -316,7 +268,7 @@ static void put_create(struct buf *out, const struct metadata_cmd *cmd)
 	put_owner(out, cmd);
 	metadata_put_str(out, cmd->name);
 	if (cmd->kind != METADATA_CREATE)
-		put_changes(out, cmd);
+		put_changes(out, &topic_rules, cmd->changes, cmd->change_cnt);
 }
 
 static void put_trash(struct buf *out, const struct metadata_cmd *cmd)
@@ -346,10 +298,10 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		metadata_put_str(out, cmd->name);
 		break;
 	case METADATA_CONFIG:
-		put_changes(out, cmd);
+		put_changes(out, &topic_rules, cmd->changes, cmd->change_cnt);
 		break;
 	case METADATA_GROUP_CONFIG:
-		put_group_changes(out, cmd);
+		put_changes(out, &group_rules, cmd->group_changes, cmd->group_change_cnt);
 		break;
 	case METADATA_PERMS:
 	case METADATA_GROUP_PERMS:
@@ -427,36 +379,16 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
 		link_change_encode(&cmd->link, out);
 }
 
-static int get_changes(struct cursor *c, struct metadata_cmd *cmd)
+static int get_changes(struct cursor *c, const struct setting_rules *rules,
+		       struct setting_change *ret_changes, unsigned *ret_cnt)
 {
 	unsigned cnt = cur_get_u8(c);
+	int err = cnt > rules->cnt ? -EBADMSG : 0;
 
-	if (cnt > TOPIC_CHANGE_MAX)
-		return -EBADMSG;
-	for (unsigned i = 0; i < cnt; i++) {
-		int err = metadata_get_change(c, &cmd->changes[i]);
-
-		if (err)
-			return err;
-	}
-	cmd->change_cnt = cnt;
-	return 0;
-}
-
-static int get_group_changes(struct cursor *c, struct metadata_cmd *cmd)
-{
-	unsigned cnt = cur_get_u8(c);
-
-	if (cnt > GROUP_CHANGE_MAX)
-		return -EBADMSG;
-	for (unsigned i = 0; i < cnt; i++) {
-		int err = metadata_get_group_change(c, &cmd->group_changes[i]);
-
-		if (err)
-			return err;
-	}
-	cmd->group_change_cnt = cnt;
-	return 0;
+	for (unsigned i = 0; i < cnt && !err; i++)
+		err = metadata_get_change(c, rules, &ret_changes[i]);
+	*ret_cnt = cnt;
+	return err;
 }
 
 static void get_owner(struct cursor *c, struct metadata_cmd *cmd)
@@ -602,7 +534,9 @@ static int get_create(struct cursor *c, struct metadata_cmd *cmd)
 	cmd->partition_cnt = cur_get_le32(c);
 	get_owner(c, cmd);
 	metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
-	return cmd->kind != METADATA_CREATE ? get_changes(c, cmd) : 0;
+	return cmd->kind != METADATA_CREATE
+		       ? get_changes(c, &topic_rules, cmd->changes, &cmd->change_cnt)
+		       : 0;
 }
 
 static int get_trash(struct cursor *c, struct metadata_cmd *cmd)
@@ -631,9 +565,9 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		metadata_get_str(c, GROUP_NAME_MAX, cmd->name);
 		return 0;
 	case METADATA_CONFIG:
-		return get_changes(c, cmd);
+		return get_changes(c, &topic_rules, cmd->changes, &cmd->change_cnt);
 	case METADATA_GROUP_CONFIG:
-		return get_group_changes(c, cmd);
+		return get_changes(c, &group_rules, cmd->group_changes, &cmd->group_change_cnt);
 	case METADATA_PERMS:
 	case METADATA_GROUP_PERMS:
 		cmd->perms_mask = cur_get_u8(c);

@@ -257,10 +257,10 @@ struct metadata_cmd {
 	uint8_t perms_mask;	       /* PERMS GROUP_PERMS: of enum metadata_perm */
 
 	/* CONFIG CREATE_INTERNAL; texts are borrowed */
-	struct topic_change changes[TOPIC_CHANGE_MAX];
+	struct setting_change changes[TOPIC_CHANGE_MAX];
 	unsigned change_cnt;
 	/* GROUP_CONFIG; likewise */
-	struct group_change group_changes[GROUP_CHANGE_MAX];
+	struct setting_change group_changes[GROUP_CHANGE_MAX];
 	unsigned group_change_cnt;
 
 	uint32_t node;	      /* of all on brokers, LEAD, ELECT; INSYNC: the leader that wants it */
@@ -407,10 +407,10 @@ bool metadata_references_are_valid(const uint8_t *data, size_t len);
  * that this build does not know. */
 void metadata_put_str(struct buf *out, const char *s);
 void metadata_get_str(struct cursor *c, size_t max, char *ret);
-void metadata_put_change(struct buf *out, const struct topic_change *change);
-MUST_CHECK int metadata_get_change(struct cursor *c, struct topic_change *ret);
-void metadata_put_group_change(struct buf *out, const struct group_change *change);
-MUST_CHECK int metadata_get_group_change(struct cursor *c, struct group_change *ret);
+void metadata_put_change(struct buf *out, const struct setting_rules *rules,
+			 const struct setting_change *change);
+MUST_CHECK int metadata_get_change(struct cursor *c, const struct setting_rules *rules,
+				   struct setting_change *ret);
 /* Copies 16 bytes out of the cursor; zeros after an error. */
 void metadata_put_members(struct buf *out, const struct raft_members *m);
 void metadata_get_members(struct cursor *c, struct raft_members *ret);

@@ -87,7 +87,7 @@ static unsigned factor_after(const struct metadata *md, const struct metadata_to
 	static const struct metadata_topic unset;
 	unsigned factor = metadata_factor(md, t ? t : &unset);
 
-	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++)
+	for (const struct setting_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++)
 		if (c->setting == TOPIC_REPLICATION_FACTOR)
 			factor = c->reset ? metadata_factor(md, &unset) : (unsigned)c->num;
 	return factor;
@@ -320,11 +320,11 @@ static void shrink_trash(struct metadata *md)
 
 	for (uint32_t i = 0; (t = topic_at(md, i)); i++) {
 		if (t->trash.key && own_factor(t) > left)
-			topic_config_put(&t->own, &(struct topic_change){
+			topic_config_put(&t->own, &(struct setting_change){
 							  .setting = TOPIC_REPLICATION_FACTOR,
 							  .reset = true });
 		if (t->trash.key && own_min_insync(t) == left + 1)
-			topic_config_put(&t->own, &(struct topic_change){
+			topic_config_put(&t->own, &(struct setting_change){
 							  .setting = TOPIC_MIN_INSYNC_REPLICAS,
 							  .reset = true });
 	}

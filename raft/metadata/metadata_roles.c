@@ -123,7 +123,7 @@ int metadata_check_reserved(const struct metadata *md, const struct metadata_cmd
 	if (metadata_displaced(md, cmd))
 		return sentence_fail(ret_message, -EEXIST, "topic %s exists", cmd->name);
 	for (unsigned i = 0; cmd->kind == METADATA_GROUP_CONFIG && i < cmd->group_change_cnt; i++) {
-		const struct group_change *c = &cmd->group_changes[i];
+		const struct setting_change *c = &cmd->group_changes[i];
 
 		if (c->setting != GROUP_DLQ || c->reset || !c->text_len)
 			continue;

@@ -20,14 +20,14 @@ void metadata_put_topic(struct buf *out, const struct metadata_topic *t)
 	buf_put_le64(out, (uint64_t)metadata_stored_perms_ms(t));
 	buf_put_u8(out, (uint8_t)cnt);
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
-		struct topic_change c;
+		struct setting_change c;
 
 		if (!t->own.set[i])
 			continue;
 		topic_config_get(&t->own, i, &c);
 		if (i == TOPIC_NUM_PARTITIONS)
 			c.num = t->partition_cnt;
-		metadata_put_change(out, &c);
+		metadata_put_change(out, &topic_rules, &c);
 	}
 	trash_state_encode(&t->trash, out);
 }
@@ -44,7 +44,7 @@ void metadata_put_group(struct buf *out, const struct metadata_group *g)
 	buf_put_le64(out, (uint64_t)g->perms_ms);
 	buf_put_u8(out, (uint8_t)setting_count(g->own.set, 0, GROUP_SETTING_CNT));
 	for (unsigned i = 0; i < GROUP_SETTING_CNT; i++) {
-		struct group_change c = { .setting = (enum group_setting)i };
+		struct setting_change c = { .setting = (enum group_setting)i };
 
 		if (!g->own.set[i])
 			continue;
@@ -54,7 +54,7 @@ void metadata_put_group(struct buf *out, const struct metadata_group *g)
 		} else {
 			c.num = setting_get_num(&group_setting_table[i], &g->own);
 		}
-		metadata_put_group_change(out, &c);
+		metadata_put_change(out, &group_rules, &c);
 	}
 	trash_state_encode(&g->trash, out);
 }
@@ -73,8 +73,8 @@ static int get_own(struct cursor *c, struct metadata_topic *t)
 	if (cnt > TOPIC_SETTING_CNT)
 		return -EBADMSG;
 	for (unsigned i = 0; i < cnt; i++) {
-		struct topic_change change;
-		int err = metadata_get_change(c, &change);
+		struct setting_change change;
+		int err = metadata_get_change(c, &topic_rules, &change);
 
 		if (err)
 			return err;
@@ -145,15 +145,15 @@ static int get_group_own(struct cursor *c, struct metadata_group *g)
 	if (cnt > GROUP_SETTING_CNT)
 		return -EBADMSG;
 	for (unsigned i = 0; i < cnt; i++) {
-		struct group_change change;
-		int err = metadata_get_group_change(c, &change);
+		struct setting_change change;
+		int err = metadata_get_change(c, &group_rules, &change);
 
 		if (err)
 			return err;
 		if (change.reset ||
 		    !is_canonical(&group_setting_table[change.setting], change.num,
 				  change.text_len) ||
-		    group_change_check(&change, sentence) ||
+		    setting_change_check(&group_rules, &change, sentence) ||
 		    setting_count(g->own.set, change.setting, GROUP_SETTING_CNT))
 			return -EBADMSG;
 		group_config_put(&g->own, &change);

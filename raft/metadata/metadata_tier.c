@@ -100,7 +100,7 @@ int metadata_check_tier_settings(const struct metadata_topic *t, const struct me
 				 char ret_sentence[SENTENCE_MAX])
 {
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		const struct topic_change *c = &cmd->changes[i];
+		const struct setting_change *c = &cmd->changes[i];
 
 		if (cmd->kind == METADATA_CREATE_INTERNAL && topic_change_needs_tiering(c))
 			return sentence_refuse(ret_sentence,

@@ -51,7 +51,7 @@ bool metadata_new_dlq(const struct metadata *md, const uint8_t group_id[16],
 
 	*name = '\0';
 	for (unsigned i = 0; i < cmd->group_change_cnt; i++) {
-		const struct group_change *c = &cmd->group_changes[i];
+		const struct setting_change *c = &cmd->group_changes[i];
 
 		if (c->setting == GROUP_DLQ && !c->reset && c->text_len)
 			snprintf(name, TOPIC_NAME_MAX + 1, "%.*s", (int)c->text_len, c->text);

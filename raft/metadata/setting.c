@@ -137,25 +137,20 @@ static bool parse_ratio(const char *text, size_t len, int64_t *ret)
 	return has_digit && v <= RATIO_ONE;
 }
 
-static bool is_word(const char *word, const char *text, size_t len)
-{
-	return strlen(word) == len && !memcmp(word, text, len);
-}
-
 static bool parse_choice(const struct setting *s, const char *text, size_t len, int64_t *ret)
 {
 	for (const char *const *b = setting_booleans; *b; b++)
 		if (strlen(*b) == len && !strncasecmp(*b, text, len))
 			text = *b;
 	for (const char *const *a = s->aliases; a && *a; a += 2) {
-		if (!is_word(a[0], text, len))
+		if (!word_is((struct word){ text, len }, a[0]))
 			continue;
 		text = a[1];
 		len = strlen(text);
 		break;
 	}
 	for (unsigned i = 0; s->choices[i]; i++) {
-		if (!is_word(s->choices[i], text, len))
+		if (!word_is((struct word){ text, len }, s->choices[i]))
 			continue;
 		*ret = (int64_t)i;
 		return true;
@@ -402,5 +397,71 @@ int setting_next_line(const char *text, size_t len, size_t *pos, struct setting_
 					      .value_len = value.len };
 		return 1;
 	}
+	return 0;
+}
+
+int setting_change_parse(const struct setting_rules *rules, const struct setting_line *l,
+			 struct setting_change *ret, char ret_sentence[SENTENCE_MAX])
+{
+	int idx = setting_find(rules->table, rules->cnt, l->name, l->name_len), err = 0;
+	struct setting_change c = { .setting = (unsigned)idx, .reset = !l->value_len };
+
+	if (idx < 0)
+		return setting_refuse_unknown(rules->table, rules->cnt, rules->refusals,
+					      rules->refusal_cnt, l->name, l->name_len,
+					      ret_sentence);
+	if (!c.reset && rules->table[idx].type == SETTING_TEXT) {
+		c.text = l->value;
+		c.text_len = l->value_len;
+		err = rules->check_text(c.setting, c.text, c.text_len, ret_sentence);
+	} else if (!c.reset) {
+		err = setting_parse(&rules->table[idx], l->value, l->value_len, &c.num,
+				    ret_sentence);
+	}
+	if (!err)
+		*ret = c;
+	return err;
+}
+
+int setting_changes_parse(const struct setting_rules *rules, const char *text, size_t len,
+			  struct setting_change *ret_changes, unsigned *ret_cnt,
+			  char ret_sentence[SENTENCE_MAX])
+{
+	struct setting_change changes[UINT8_MAX], change = { 0 };
+	bool seen[UINT8_MAX] = { 0 };
+	struct setting_line line = { 0 };
+	size_t pos = 0;
+	int more, err;
+
+	while ((more = setting_next_line(text, len, &pos, &line, ret_sentence)) > 0) {
+		err = setting_change_parse(rules, &line, &change, ret_sentence);
+		if (err)
+			return err;
+		changes[change.setting] = change;
+		seen[change.setting] = true;
+	}
+	if (more < 0)
+		return more;
+	*ret_cnt = 0;
+	for (unsigned i = 0; i < rules->cnt; i++)
+		if (seen[i])
+			ret_changes[(*ret_cnt)++] = changes[i];
+	return 0;
+}
+
+int setting_change_check(const struct setting_rules *rules, const struct setting_change *change,
+			 char ret_sentence[SENTENCE_MAX])
+{
+	const struct setting *s;
+
+	if (change->setting >= rules->cnt)
+		return sentence_refuse(ret_sentence, "no such setting");
+	s = &rules->table[change->setting];
+	if (s->type == SETTING_TEXT)
+		return rules->check_text(change->setting, change->text, change->text_len,
+					 ret_sentence);
+	if (!change->reset && !setting_is_valid(s, change->num))
+		return sentence_refuse(ret_sentence, "%s: %lld is out of range", s->name,
+				       (long long)change->num);
 	return 0;
 }

@@ -143,6 +143,38 @@ struct setting_line {
 MUST_CHECK int setting_next_line(const char *text, size_t len, size_t *pos,
 				 struct setting_line *ret, char ret_sentence[SENTENCE_MAX]);
 
+/* The settings of topics, or those of groups. */
+struct setting_rules {
+	const struct setting *table;
+	unsigned cnt; /* at most UINT8_MAX */
+	const struct setting_refusal *refusals;
+	unsigned refusal_cnt;
+	/* Checks the value of a TEXT. Returns 0, or -EINVAL with a message. */
+	int (*check_text)(unsigned setting, const char *text, size_t len, char *ret_sentence);
+};
+
+struct setting_change {
+	unsigned setting; /* its index in the table */
+	bool reset;	  /* "name=": back to the default */
+	int64_t num;	  /* after a reset of num.partitions, the default */
+	/* Borrowed. The value of a TEXT, or else the spelling of a topic's setting. */
+	const char *text;
+	size_t text_len; /* 0: none */
+};
+
+/* Parses one line. Fails with -EINVAL and a message, like the next two functions. */
+MUST_CHECK int setting_change_parse(const struct setting_rules *rules, const struct setting_line *l,
+				    struct setting_change *ret, char ret_sentence[SENTENCE_MAX]);
+/* Parses the lines of a write to `config`, either all or none. The changes are in the order of the
+ * table, and the last line about a setting wins. *ret_cnt may be 0. */
+MUST_CHECK int setting_changes_parse(const struct setting_rules *rules, const char *text,
+				     size_t len, struct setting_change *ret_changes,
+				     unsigned *ret_cnt, char ret_sentence[SENTENCE_MAX]);
+/* Checks a change that was not parsed here, such as one from a stored command. */
+MUST_CHECK int setting_change_check(const struct setting_rules *rules,
+				    const struct setting_change *change,
+				    char ret_sentence[SENTENCE_MAX]);
+
 static inline int64_t *setting_num(const struct setting *s, void *values)
 {
 	PRE(s->type != SETTING_TEXT);

@@ -82,7 +82,7 @@ static bool is_spelling(const char *text, size_t len)
 	return len <= SPELLING_MAX;
 }
 
-static int check_text(enum topic_setting setting, const char *text, size_t len,
+static int check_text(unsigned setting, const char *text, size_t len,
 		      char ret_sentence[SENTENCE_MAX])
 {
 	if (setting == TOPIC_HOT_KEYS)
@@ -101,90 +101,52 @@ static int check_text(enum topic_setting setting, const char *text, size_t len,
 	return 0;
 }
 
-int topic_change_parse(const struct setting_line *l, const struct topic_config *defaults,
-		       struct topic_change *ret, char ret_sentence[SENTENCE_MAX])
-{
-	int idx = setting_find(topic_settings, TOPIC_SETTING_CNT, l->name, l->name_len);
-	const struct setting_refusal *r;
-	struct topic_change c = { 0 };
-	int err;
+const struct setting_rules topic_rules = { topic_settings, TOPIC_SETTING_CNT, refusals,
+					   ARRAY_CNT(refusals), check_text };
 
-	if (idx < 0)
-		return setting_refuse_unknown(topic_settings, TOPIC_SETTING_CNT, refusals,
-					      ARRAY_CNT(refusals), l->name, l->name_len,
-					      ret_sentence);
-	r = setting_find_refusal(refusals, ARRAY_CNT(refusals), l->name, l->name_len, l->value,
-				 l->value_len);
-	if (r)
-		return sentence_refuse(ret_sentence, "%s=%s: %s", r->name, r->value, r->why);
-	c.setting = (enum topic_setting)idx;
-	c.reset = !l->value_len;
-	if (c.reset) {
-		if (c.setting == TOPIC_NUM_PARTITIONS)
-			c.num = defaults->num_partitions;
-		*ret = c;
-		return 0;
-	}
-	if (topic_settings[idx].type == SETTING_TEXT) {
-		c.text = l->value;
-		c.text_len = l->value_len;
-		err = check_text(c.setting, c.text, c.text_len, ret_sentence);
-	} else {
-		err = setting_parse(&topic_settings[idx], l->value, l->value_len, &c.num,
-				    ret_sentence);
-	}
+static void take_default(struct setting_change *c, const struct topic_config *defaults)
+{
+	if (c->reset && c->setting == TOPIC_NUM_PARTITIONS)
+		c->num = defaults->num_partitions;
+}
+
+int topic_change_parse(const struct setting_line *l, const struct topic_config *defaults,
+		       struct setting_change *ret, char ret_sentence[SENTENCE_MAX])
+{
+	int err = setting_change_parse(&topic_rules, l, ret, ret_sentence);
+
 	if (!err)
-		*ret = c;
+		take_default(ret, defaults);
 	return err;
 }
 
 int topic_config_parse(const char *text, size_t len, const struct topic_config *defaults,
-		       struct topic_change ret_changes[TOPIC_CHANGE_MAX], unsigned *ret_cnt,
+		       struct setting_change ret_changes[TOPIC_CHANGE_MAX], unsigned *ret_cnt,
 		       char ret_sentence[SENTENCE_MAX])
 {
-	struct topic_change changes[TOPIC_SETTING_CNT], change;
-	struct setting_line line;
-	bool seen[TOPIC_SETTING_CNT] = { 0 };
-	unsigned cnt = 0;
-	size_t pos = 0;
-	int more, err;
+	int err =
+		setting_changes_parse(&topic_rules, text, len, ret_changes, ret_cnt, ret_sentence);
 
-	while ((more = setting_next_line(text, len, &pos, &line, ret_sentence)) > 0) {
-		err = topic_change_parse(&line, defaults, &change, ret_sentence);
-		if (err)
-			return err;
-		changes[change.setting] = change;
-		seen[change.setting] = true;
-	}
-	if (more < 0)
-		return more;
-	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++)
-		if (seen[i])
-			ret_changes[cnt++] = changes[i];
-	*ret_cnt = cnt;
-	return 0;
+	for (unsigned i = 0; !err && i < *ret_cnt; i++)
+		take_default(&ret_changes[i], defaults);
+	return err;
 }
 
-int topic_change_check(const struct topic_change *change, char ret_sentence[SENTENCE_MAX])
+int topic_change_check(const struct setting_change *change, char ret_sentence[SENTENCE_MAX])
 {
-	const struct setting *s;
+	struct setting_change c = *change;
+	int err;
 
-	if ((unsigned)change->setting >= TOPIC_SETTING_CNT)
-		return sentence_refuse(ret_sentence, "no such setting");
-	s = &topic_settings[change->setting];
-	if (s->type == SETTING_TEXT)
-		return check_text(change->setting, change->text, change->text_len, ret_sentence);
-	if (change->reset && change->setting != TOPIC_NUM_PARTITIONS)
-		return 0;
-	if (!setting_is_valid(s, change->num))
-		return sentence_refuse(ret_sentence, "%s: %lld is out of range", s->name,
-				       (long long)change->num);
-	if (!is_spelling(change->text, change->text_len))
-		return sentence_refuse(ret_sentence, "%s: invalid spelling", s->name);
-	return 0;
+	c.reset &= c.setting != TOPIC_NUM_PARTITIONS;
+	err = setting_change_check(&topic_rules, &c, ret_sentence);
+	if (err || c.reset || topic_settings[c.setting].type == SETTING_TEXT ||
+	    is_spelling(c.text, c.text_len))
+		return err;
+	return sentence_refuse(ret_sentence, "%s: invalid spelling",
+			       topic_settings[c.setting].name);
 }
 
-bool topic_change_is_extended(const struct topic_change *change)
+bool topic_change_is_extended(const struct setting_change *change)
 {
 	enum topic_setting s = change->setting;
 
@@ -197,13 +159,13 @@ bool topic_change_is_extended(const struct topic_change *change)
 	return change->text_len || (s == TOPIC_CLEANUP_POLICY && change->num == CLEANUP_NONE);
 }
 
-bool topic_change_needs_tiering(const struct topic_change *change)
+bool topic_change_needs_tiering(const struct setting_change *change)
 {
 	return change->setting == TOPIC_UPLOAD_INTERVAL_MS ||
 	       (change->setting == TOPIC_REMOTE_STORAGE && !change->reset && change->num);
 }
 
-bool topic_change_has_new_compression(const struct topic_change *change)
+bool topic_change_has_new_compression(const struct setting_change *change)
 {
 	return change->setting == TOPIC_COMPRESSION_TYPE && !change->reset &&
 	       change->num > COMPRESSION_ZSTD;
@@ -224,18 +186,19 @@ const char *topic_config_text(const struct topic_config *c, enum topic_setting s
 }
 
 void topic_config_get(const struct topic_config *own, enum topic_setting s,
-		      struct topic_change *ret)
+		      struct setting_change *ret)
 {
 	bool is_text = topic_settings[s].type == SETTING_TEXT;
 	const char *text = is_text ? topic_config_text(own, s) : own->spellings[s];
 
-	*ret = (struct topic_change){ .setting = s,
-				      .num = is_text ? 0 : setting_get_num(&topic_settings[s], own),
-				      .text = text,
-				      .text_len = text ? strlen(text) : 0 };
+	*ret = (struct setting_change){ .setting = s,
+					.num = is_text ? 0
+						       : setting_get_num(&topic_settings[s], own),
+					.text = text,
+					.text_len = text ? strlen(text) : 0 };
 }
 
-void topic_config_put(struct topic_config *own, const struct topic_change *change)
+void topic_config_put(struct topic_config *own, const struct setting_change *change)
 {
 	const struct setting *s = &topic_settings[change->setting];
 	bool reset = change->reset || (s->type == SETTING_TEXT && !change->text_len);
@@ -313,8 +276,8 @@ void topic_config_print(const struct topic_config *effective, struct buf *out)
 	}
 }
 
-void topic_config_keep_inherited(const struct topic_config *effective, struct topic_change *changes,
-				 unsigned cnt)
+void topic_config_keep_inherited(const struct topic_config *effective,
+				 struct setting_change *changes, unsigned cnt)
 {
 	bool is_named[TOPIC_SETTING_CNT] = { 0 };
 
@@ -324,10 +287,10 @@ void topic_config_keep_inherited(const struct topic_config *effective, struct to
 		if (!is_named[i] && topic_settings[i].type != SETTING_TEXT &&
 		    is_in_effect(effective, i))
 			return;
-	for (struct topic_change *c = changes; c < changes + cnt; c++)
+	for (struct setting_change *c = changes; c < changes + cnt; c++)
 		if (c->setting == TOPIC_RETENTION_MS && !effective->set[c->setting] &&
 		    c->num >= 0 && c->num == effective->retention_ms)
-			*c = (struct topic_change){ .setting = c->setting, .reset = true };
+			*c = (struct setting_change){ .setting = c->setting, .reset = true };
 }
 
 void topic_config_fini(struct topic_config *own)

@@ -79,30 +79,22 @@ static_assert(TOPIC_SETTING_CNT <= UINT8_MAX, "the metadata stores their count i
 
 /* The table, indexed by enum topic_setting. */
 extern const struct setting topic_settings[TOPIC_SETTING_CNT];
+extern const struct setting_rules topic_rules;
 /* Of settings that the broker has a default for. */
 extern const char *const topic_cleanup_choices[], *const topic_cleanup_aliases[];
 extern const char *const topic_compression_choices[];
 /* The broker's setting that gives the default, "" where there is none. */
 const char *topic_setting_broker_name(enum topic_setting s);
 
-/* One setting to change. */
-struct topic_change {
-	enum topic_setting setting;
-	bool reset;	  /* "name=": back to the default */
-	int64_t num;	  /* of num.partitions the default where reset */
-	const char *text; /* of a TEXT, borrowed from what was parsed; text_len 0: none */
-	size_t text_len;  /* For the other types, the text is the spelling. */
-};
-
 /* Whether a broker before wire version 8 would reject or misread the change. */
-bool topic_change_is_extended(const struct topic_change *change);
+bool topic_change_is_extended(const struct setting_change *change);
 /* Whether the change enables or configures tiered storage, which requires wire version 8. */
-bool topic_change_needs_tiering(const struct topic_change *change);
+bool topic_change_needs_tiering(const struct setting_change *change);
 /* Whether the change sets a compression.type that requires wire version 9. */
-bool topic_change_has_new_compression(const struct topic_change *change);
+bool topic_change_has_new_compression(const struct setting_change *change);
 /* Gets the change that would set an own setting to its current value. It borrows the text. */
 void topic_config_get(const struct topic_config *own, enum topic_setting s,
-		      struct topic_change *ret);
+		      struct setting_change *ret);
 
 /* A setting that stands twice in one write counts once, the last time. */
 #define TOPIC_CHANGE_MAX TOPIC_SETTING_CNT
@@ -113,22 +105,22 @@ void topic_config_get(const struct topic_config *own, enum topic_setting s,
  * (*ret_cnt may be 0), or -EINVAL and the sentence for /errors. defaults: the broker's.
  */
 MUST_CHECK int topic_config_parse(const char *text, size_t len, const struct topic_config *defaults,
-				  struct topic_change ret_changes[TOPIC_CHANGE_MAX],
+				  struct setting_change ret_changes[TOPIC_CHANGE_MAX],
 				  unsigned *ret_cnt, char ret_sentence[SENTENCE_MAX]);
 /* Parses a single line in the same way. */
 MUST_CHECK int topic_change_parse(const struct setting_line *l, const struct topic_config *defaults,
-				  struct topic_change *ret, char ret_sentence[SENTENCE_MAX]);
+				  struct setting_change *ret, char ret_sentence[SENTENCE_MAX]);
 /*
  * Checks a change that did not come from topic_config_parse() here (but from a stored command)
  * against the table. 0 or -EINVAL with a sentence.
  */
-MUST_CHECK int topic_change_check(const struct topic_change *change,
+MUST_CHECK int topic_change_check(const struct setting_change *change,
 				  char ret_sentence[SENTENCE_MAX]);
 /*
  * Applies one checked change to an own config. Of num.partitions only the bit changes; a reset of
  * it clears the bit. Out of memory stops the process (raft/metadata/metadata.h says why).
  */
-void topic_config_put(struct topic_config *own, const struct topic_change *change);
+void topic_config_put(struct topic_config *own, const struct setting_change *change);
 
 /* Kafka's defaults where Kafka has the thing. Nothing is owned. */
 void topic_config_defaults(struct topic_config *ret);
@@ -144,8 +136,8 @@ void topic_config_merge(const struct topic_config *own, const struct topic_confi
 void topic_config_print(const struct topic_config *effective, struct buf *out);
 /* If the changes are a whole listing that is written back, an unchanged retention.ms stays
  * inherited. As the topic's own limit, it would no longer spare unfinished jobs. */
-void topic_config_keep_inherited(const struct topic_config *effective, struct topic_change *changes,
-				 unsigned cnt);
+void topic_config_keep_inherited(const struct topic_config *effective,
+				 struct setting_change *changes, unsigned cnt);
 /* The value of a TEXT; NULL: it has none. */
 const char *topic_config_text(const struct topic_config *c, enum topic_setting s);
 /* Frees the texts of an own config. Takes NULL. */

@@ -15,13 +15,13 @@ static void check_sentence(const char *sentence)
 		CHECK((unsigned char)*c >= ' ' && *c != 0x7f);
 }
 
-static void put_all(struct group_config *own, const struct group_change *changes, unsigned cnt)
+static void put_all(struct group_config *own, const struct setting_change *changes, unsigned cnt)
 {
 	char sentence[SENTENCE_MAX];
 
 	for (unsigned i = 0; i < cnt; i++) {
 		CHECK(!i || changes[i - 1].setting < changes[i].setting);
-		CHECK(!group_change_check(&changes[i], sentence));
+		CHECK(!setting_change_check(&group_rules, &changes[i], sentence));
 		group_config_put(own, &changes[i]);
 	}
 }
@@ -29,7 +29,7 @@ static void put_all(struct group_config *own, const struct group_change *changes
 static void check_config(const char *group, const struct group_config *own)
 {
 	char sentence[SENTENCE_MAX], dlq[TOPIC_NAME_MAX + 1];
-	struct group_change changes[GROUP_CHANGE_MAX];
+	struct setting_change changes[GROUP_CHANGE_MAX];
 	struct group_config effective, again = { 0 }, effective2;
 	unsigned cnt = 0;
 	struct buf a, b;
@@ -46,7 +46,7 @@ static void check_config(const char *group, const struct group_config *own)
 		CHECK(!topic_name_check(dlq) && !topic_name_is_internal(dlq));
 	group_config_print(&effective, group, &a);
 	CHECK(!buf_err(&a));
-	CHECK(!group_config_parse((char *)a.data, a.len, changes, &cnt, sentence));
+	CHECK(!setting_changes_parse(&group_rules, (char *)a.data, a.len, changes, &cnt, sentence));
 	CHECK(cnt >= (effective.is_queue ? GROUP_OFFSETS_EXPIRE : GROUP_MODE));
 	put_all(&again, changes, cnt);
 	group_config_merge(&again, SINCE_SHELL_COMMITS, &effective2);
@@ -64,13 +64,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	size_t name_len = newline ? (size_t)(newline - data) : len;
 	char *group = fuzz_string(data, name_len), *text, sentence[SENTENCE_MAX] = "";
 	size_t text_len = newline ? len - name_len - 1 : 0;
-	struct group_change changes[GROUP_CHANGE_MAX];
+	struct setting_change changes[GROUP_CHANGE_MAX];
 	struct group_config own = { 0 };
 	unsigned cnt = 0;
 	int err;
 
 	text = fuzz_copy(data + len - text_len, text_len);
-	err = group_config_parse(text, text_len, changes, &cnt, sentence);
+	err = setting_changes_parse(&group_rules, text, text_len, changes, &cnt, sentence);
 	if (err) {
 		CHECK(err == -EINVAL && !cnt);
 		check_sentence(sentence);

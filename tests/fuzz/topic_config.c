@@ -13,7 +13,7 @@ static void check_sentence(const char *sentence)
 		CHECK((unsigned char)*c >= ' ' && *c != 0x7f);
 }
 
-static void put_all(struct topic_config *own, const struct topic_change *changes, unsigned cnt)
+static void put_all(struct topic_config *own, const struct setting_change *changes, unsigned cnt)
 {
 	char sentence[SENTENCE_MAX];
 
@@ -33,7 +33,7 @@ static void check_text(const char *a, const char *b)
 static void check_printed(const struct buf *text, const struct topic_config *effective,
 			  const struct topic_config *defaults)
 {
-	struct topic_change changes[TOPIC_CHANGE_MAX];
+	struct setting_change changes[TOPIC_CHANGE_MAX];
 	struct topic_config own = { 0 }, again;
 	char sentence[SENTENCE_MAX];
 	unsigned cnt;
@@ -56,7 +56,7 @@ static void check_printed(const struct buf *text, const struct topic_config *eff
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	char *text = fuzz_copy(data, len), sentence[SENTENCE_MAX] = "";
-	struct topic_change changes[TOPIC_CHANGE_MAX];
+	struct setting_change changes[TOPIC_CHANGE_MAX];
 	struct topic_config defaults, own = { 0 }, effective;
 	unsigned cnt = 0;
 	struct buf b;

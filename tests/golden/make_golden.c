@@ -253,7 +253,7 @@ static void change_settings(struct golden *g, const char *topic)
 		MUST(-ENOMEM);
 	cmd->kind = METADATA_CONFIG;
 	memcpy(cmd->topic_id, t->id, 16);
-	cmd->changes[0] = (struct topic_change){ .setting = TOPIC_RETENTION_MS, .num = 86400000 };
+	cmd->changes[0] = (struct setting_change){ .setting = TOPIC_RETENTION_MS, .num = 86400000 };
 	cmd->change_cnt = 1;
 	propose(g, cmd);
 	cmd->kind = METADATA_PERMS;
@@ -402,7 +402,7 @@ static struct plog *fill_keys(struct golden *g)
 	cmd->kind = METADATA_CONFIG;
 	memcpy(cmd->topic_id, p->topic_id, 16);
 	cmd->changes[0] =
-		(struct topic_change){ .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT };
+		(struct setting_change){ .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT };
 	cmd->change_cnt = 1;
 	propose(g, cmd);
 	free(cmd);

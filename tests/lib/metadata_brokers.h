@@ -80,7 +80,7 @@ static inline int set(struct metadata *md, const char *name, enum topic_setting 
 {
 	struct metadata_cmd cmd = { .kind = METADATA_CONFIG, .change_cnt = 1 };
 
-	cmd.changes[0] = (struct topic_change){ .setting = setting, .num = num, .reset = !num };
+	cmd.changes[0] = (struct setting_change){ .setting = setting, .num = num, .reset = !num };
 	memcpy(cmd.topic_id, metadata_find_topic(md, name)->id, 16);
 	return apply(md, &cmd);
 }

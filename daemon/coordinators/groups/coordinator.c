@@ -429,7 +429,8 @@ int be_group_config(struct host *host, struct be_group *g, const struct be_calle
 	if (host_check_caller(host, caller, ACL_OBJECT(ACL_GROUP, g), ACL_ALTER_CONFIGS, MAY_OWN,
 			      why))
 		return -EACCES;
-	r = group_config_parse(text, len, cmd.group_changes, &cmd.group_change_cnt, sentence);
+	r = setting_changes_parse(&group_rules, text, len, cmd.group_changes, &cmd.group_change_cnt,
+				  sentence);
 	if (r)
 		return why_fail(why, r, "%s", sentence);
 	if (!cmd.group_change_cnt)

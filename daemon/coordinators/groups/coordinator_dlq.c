@@ -39,8 +39,8 @@ static void inherit_tiering(struct host *host, struct coord_group *g, const stru
 	memcpy(cmd.topic_id, to->id, sizeof(cmd.topic_id));
 	if (!dlq->own.upload_interval_ms)
 		cmd.changes[cmd.change_cnt++] =
-			(struct topic_change){ .setting = TOPIC_UPLOAD_INTERVAL_MS,
-					       .num = UPLOAD_INTERVAL_MS };
+			(struct setting_change){ .setting = TOPIC_UPLOAD_INTERVAL_MS,
+						 .num = UPLOAD_INTERVAL_MS };
 	r = host_check_caller(host, &owner, ACL_OBJECT(ACL_TOPIC, to), ACL_ALTER_CONFIGS, MAY_OWN,
 			      &why);
 	if (!r)

@@ -52,7 +52,8 @@ int be_group_check_empty(struct host *host, struct be_group *bg, struct be_why *
 	return -EBUSY;
 }
 
-static bool changes_mode(const struct be_group *g, const struct group_change *changes, unsigned cnt)
+static bool changes_mode(const struct be_group *g, const struct setting_change *changes,
+			 unsigned cnt)
 {
 	for (unsigned i = 0; i < cnt; i++)
 		if (changes[i].setting == GROUP_MODE)
@@ -62,11 +63,11 @@ static bool changes_mode(const struct be_group *g, const struct group_change *ch
 
 bool be_group_changes_mode(struct be_group *g, const char *text, size_t len)
 {
-	struct group_change changes[GROUP_CHANGE_MAX];
+	struct setting_change changes[GROUP_CHANGE_MAX];
 	char message[SENTENCE_MAX];
 	unsigned cnt;
 
-	return !group_config_parse(text, len, changes, &cnt, message) &&
+	return !setting_changes_parse(&group_rules, text, len, changes, &cnt, message) &&
 	       changes_mode(g, changes, cnt);
 }
 

@@ -234,7 +234,7 @@ static void add_topic_setting(struct report *rep, const struct settings *all,
 			      const struct layout *layout, enum topic_setting i)
 {
 	const struct setting *s = &topic_settings[i];
-	struct topic_change value = settings_get(all, i);
+	struct setting_change value = settings_get(all, i);
 	bool is_own = all->own[i];
 	struct config_value inherited;
 	struct entry e;

@@ -154,7 +154,7 @@ void admin_elect_leaders(struct request *r)
 static void set_factor(struct metadata_cmd *cmd, unsigned factor)
 {
 	cmd->changes[0] =
-		(struct topic_change){ .setting = TOPIC_REPLICATION_FACTOR, .num = factor };
+		(struct setting_change){ .setting = TOPIC_REPLICATION_FACTOR, .num = factor };
 	cmd->change_cnt = 1;
 }
 

@@ -210,7 +210,7 @@ static bool take_layout(struct admin_job *job, struct admin_item *item, struct c
 static void set_factor(struct metadata_cmd *cmd, unsigned idx, int32_t factor)
 {
 	cmd->change_cnt = idx;
-	cmd->changes[cmd->change_cnt++] = (struct topic_change){
+	cmd->changes[cmd->change_cnt++] = (struct setting_change){
 		.setting = TOPIC_REPLICATION_FACTOR, .reset = factor < 0, .num = MAX(factor, 0)
 	};
 }
@@ -342,7 +342,7 @@ static void grow(struct admin_job *job, struct admin_item *item)
 	if (!item->error && in_placement(job, item, &q, t->id, t->partition_cnt, &p)) {
 		memcpy(cmd.topic_id, t->id, sizeof(t->id));
 		cmd.changes[0] =
-			(struct topic_change){ .setting = TOPIC_NUM_PARTITIONS, .num = cnt };
+			(struct setting_change){ .setting = TOPIC_NUM_PARTITIONS, .num = cnt };
 		/* If the partitions exist by then, their assignments must not move them. */
 		cmd.basis = p.cnt ? metadata_basis(t) : 0;
 		add_placement(job->r->host, &p, &cmd);

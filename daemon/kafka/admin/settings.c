@@ -45,7 +45,7 @@ struct word settings_format(const struct setting *s, int64_t num, char room[SPEL
 	return word_of(room);
 }
 
-struct word settings_text(const struct topic_change *value, char room[SPELLING_MAX + 1])
+struct word settings_text(const struct setting_change *value, char room[SPELLING_MAX + 1])
 {
 	const struct setting *s = &topic_settings[value->setting];
 
@@ -113,7 +113,7 @@ static bool is_list(enum topic_setting setting)
 static bool build_list(const struct settings *s, enum topic_setting setting, enum settings_op op,
 		       struct word value, struct buf *out)
 {
-	const struct topic_change current = settings_get(s, setting);
+	const struct setting_change current = settings_get(s, setting);
 	const struct word none = { 0 };
 	char room[SPELLING_MAX + 1];
 
@@ -137,7 +137,7 @@ int settings_parse_num(const struct setting *s, struct word value, int64_t *ret,
 }
 
 /* Kafka's range is wider for two settings. The nearest value that topicfs has takes effect. */
-static int parse_wide(struct word value, struct topic_change *c, struct buf *spelling,
+static int parse_wide(struct word value, struct setting_change *c, struct buf *spelling,
 		      char ret_message[SENTENCE_MAX])
 {
 	const struct setting *s = &topic_settings[c->setting];
@@ -155,7 +155,7 @@ static int parse_wide(struct word value, struct topic_change *c, struct buf *spe
 	return 0;
 }
 
-static int parse_double(struct word value, struct topic_change *c, struct buf *spelling,
+static int parse_double(struct word value, struct setting_change *c, struct buf *spelling,
 			char ret_message[SENTENCE_MAX])
 {
 	char text[128], room[SPELLING_MAX + 1], *end;
@@ -186,7 +186,7 @@ static struct word translate(const struct setting *s, struct word value)
 	return value;
 }
 
-static int parse_plain(const struct settings *all, struct word value, struct topic_change *c,
+static int parse_plain(const struct settings *all, struct word value, struct setting_change *c,
 		       char ret_message[SENTENCE_MAX])
 {
 	const struct setting *s = &topic_settings[c->setting];
@@ -205,7 +205,7 @@ static int parse_plain(const struct settings *all, struct word value, struct top
 }
 
 /* `text` is empty, or contains the value. It keeps the text or the spelling of the result. */
-static int parse_value(const struct settings *all, struct word value, struct topic_change *c,
+static int parse_value(const struct settings *all, struct word value, struct setting_change *c,
 		       struct buf *text, char ret_message[SENTENCE_MAX])
 {
 	const struct setting *s = &topic_settings[c->setting];
@@ -265,7 +265,7 @@ void settings_init_broker(struct settings *s, const struct host *host, uint32_t 
 		setting = override_topic_setting(i);
 		s->own[setting] = own->set >> i & 1;
 		s->values[setting] =
-			(struct topic_change){ .setting = setting, .num = own->values[i] };
+			(struct setting_change){ .setting = setting, .num = own->values[i] };
 	}
 }
 
@@ -275,9 +275,9 @@ void settings_fini(struct settings *s)
 		buf_fini(&s->texts[i]);
 }
 
-struct topic_change settings_get(const struct settings *s, enum topic_setting setting)
+struct setting_change settings_get(const struct settings *s, enum topic_setting setting)
 {
-	struct topic_change value = s->values[setting];
+	struct setting_change value = s->values[setting];
 
 	if (!s->own[setting])
 		topic_config_get(&s->defaults, setting, &value);
@@ -289,7 +289,7 @@ int settings_change(struct settings *s, enum settings_op op, struct word name, s
 {
 	int idx = setting_find(topic_settings, TOPIC_SETTING_CNT, name.text, name.len);
 	const struct setting_line reset = { name.text, "", name.len, 0 };
-	struct topic_change c = { .setting = (enum topic_setting)idx };
+	struct setting_change c = { .setting = (enum topic_setting)idx };
 	struct buf text = { 0 };
 	int err;
 

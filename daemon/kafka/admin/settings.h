@@ -22,7 +22,7 @@ enum settings_op { SETTINGS_SET, SETTINGS_DELETE, SETTINGS_APPEND, SETTINGS_SUBT
 struct settings {
 	struct topic_config defaults;
 	bool own[TOPIC_SETTING_CNT], changed[TOPIC_SETTING_CNT];
-	struct topic_change values[TOPIC_SETTING_CNT];
+	struct setting_change values[TOPIC_SETTING_CNT];
 	struct buf texts[TOPIC_SETTING_CNT]; /* of the changed values */
 };
 
@@ -34,7 +34,7 @@ void settings_init_broker(struct settings *s, const struct host *host, uint32_t 
 			  const struct broker_overrides *own);
 void settings_fini(struct settings *s);
 /* The value in effect. */
-struct topic_change settings_get(const struct settings *s, enum topic_setting setting);
+struct setting_change settings_get(const struct settings *s, enum topic_setting setting);
 /* Applies one operation. Fails with -EINVAL and a message. */
 MUST_CHECK int settings_change(struct settings *s, enum settings_op op, struct word name,
 			       struct word value, char ret_message[SENTENCE_MAX]);
@@ -50,7 +50,7 @@ MUST_CHECK int settings_parse_num(const struct setting *s, struct word value, in
 /* Formats a value that is not a SETTING_TEXT. The result may borrow `room`. */
 struct word settings_format(const struct setting *s, int64_t num, char room[SPELLING_MAX + 1]);
 /* The same for any value of a topic's setting. */
-struct word settings_text(const struct topic_change *value, char room[SPELLING_MAX + 1]);
+struct word settings_text(const struct setting_change *value, char room[SPELLING_MAX + 1]);
 
 /* admin_describe.c */
 /* Writes the settings in the response to CreateTopics. */

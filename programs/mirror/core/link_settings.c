@@ -213,7 +213,7 @@ static int apply_topic_line(struct link_settings *s, struct setting_line l,
 			    char ret_message[SENTENCE_MAX])
 {
 	struct topic_config defaults;
-	struct topic_change change;
+	struct setting_change change;
 	int r;
 
 	l.name += strlen(TOPIC_PREFIX);

@@ -51,7 +51,8 @@ int metadata_check_mirror_change(const struct metadata *md, const struct metadat
 	if (cmd->kind != METADATA_CONFIG || cmd->link.is_own || !t || !t->mirror ||
 	    t->mirror->state == MIRROR_RELEASED)
 		return 0;
-	for (const struct topic_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt; c++) {
+	for (const struct setting_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt;
+	     c++) {
 		if (c->setting != TOPIC_NUM_PARTITIONS || c->num == t->partition_cnt)
 			continue;
 		return sentence_fail(ret_message, -EPERM,

@@ -68,13 +68,13 @@ unsigned metadata_settings_since(const struct metadata_cmd *cmd)
 	unsigned since = 0;
 
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		const struct topic_change *c = &cmd->changes[i];
+		const struct setting_change *c = &cmd->changes[i];
 		int64_t value = value_of(&topic_settings[c->setting], c->num, c->text_len);
 
 		since = MAX(since, change_since(SETTING_OF_TOPIC, c->setting, c->reset, value));
 	}
 	for (unsigned i = 0; i < cmd->group_change_cnt; i++) {
-		const struct group_change *c = &cmd->group_changes[i];
+		const struct setting_change *c = &cmd->group_changes[i];
 		int64_t value = value_of(&group_setting_table[c->setting], c->num, c->text_len);
 
 		since = MAX(since, change_since(SETTING_OF_GROUP, c->setting, c->reset, value));

@@ -11,7 +11,7 @@
 #include "raft/metadata/group_config.h"
 #include "raft/metadata/versions/table.h"
 
-static struct group_change changes[GROUP_CHANGE_MAX];
+static struct setting_change changes[GROUP_CHANGE_MAX];
 static unsigned change_cnt;
 static char sentence[SENTENCE_MAX];
 
@@ -19,7 +19,8 @@ static int parse(const char *text)
 {
 	change_cnt = 0;
 	sentence[0] = '\0';
-	return group_config_parse(text, strlen(text), changes, &change_cnt, sentence);
+	return setting_changes_parse(&group_rules, text, strlen(text), changes, &change_cnt,
+				     sentence);
 }
 
 static void refused(const char *text, const char *expected)
@@ -32,7 +33,7 @@ static void refused(const char *text, const char *expected)
 static void put_all(struct group_config *own)
 {
 	for (unsigned i = 0; i < change_cnt; i++) {
-		assert_int_equal(group_change_check(&changes[i], sentence), 0);
+		assert_int_equal(setting_change_check(&group_rules, &changes[i], sentence), 0);
 		group_config_put(own, &changes[i]);
 	}
 }
@@ -215,18 +216,18 @@ static void test_dead_letters_need_a_topic(void **state)
 
 static void test_a_stored_change_is_checked(void **state)
 {
-	struct group_change c = { .setting = GROUP_SESSION_TIMEOUT_MS, .num = 99 };
+	struct setting_change c = { .setting = GROUP_SESSION_TIMEOUT_MS, .num = 99 };
 
-	assert_int_equal(group_change_check(&c, sentence), -EINVAL);
+	assert_int_equal(setting_change_check(&group_rules, &c, sentence), -EINVAL);
 	assert_string_equal(sentence, "session.timeout.ms: 99 is out of range");
 	c.reset = true;
-	assert_int_equal(group_change_check(&c, sentence), 0);
-	c = (struct group_change){ .setting = GROUP_COMMIT, .num = COMMIT_SHELL + 1 };
-	assert_int_equal(group_change_check(&c, sentence), -EINVAL);
-	c = (struct group_change){ .setting = GROUP_DLQ, .text = "a\0b", .text_len = 3 };
-	assert_int_equal(group_change_check(&c, sentence), -EINVAL);
-	c = (struct group_change){ .setting = GROUP_SETTING_CNT };
-	assert_int_equal(group_change_check(&c, sentence), -EINVAL);
+	assert_int_equal(setting_change_check(&group_rules, &c, sentence), 0);
+	c = (struct setting_change){ .setting = GROUP_COMMIT, .num = COMMIT_SHELL + 1 };
+	assert_int_equal(setting_change_check(&group_rules, &c, sentence), -EINVAL);
+	c = (struct setting_change){ .setting = GROUP_DLQ, .text = "a\0b", .text_len = 3 };
+	assert_int_equal(setting_change_check(&group_rules, &c, sentence), -EINVAL);
+	c = (struct setting_change){ .setting = GROUP_SETTING_CNT };
+	assert_int_equal(setting_change_check(&group_rules, &c, sentence), -EINVAL);
 }
 
 int main(void)

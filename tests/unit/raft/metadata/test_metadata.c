@@ -39,7 +39,7 @@ static int set_num(struct metadata *md, const char *name, enum topic_setting set
 	struct metadata_cmd cmd = topic_cmd(md, name, METADATA_CONFIG);
 
 	cmd.change_cnt = 1;
-	cmd.changes[0] = (struct topic_change){ .setting = setting, .reset = reset, .num = num };
+	cmd.changes[0] = (struct setting_change){ .setting = setting, .reset = reset, .num = num };
 	return apply(md, &cmd);
 }
 
@@ -145,8 +145,8 @@ static void test_partitions_only_grow(void **state)
 	/* Nor within one command. */
 	cmd = topic_cmd(md, "t", METADATA_CONFIG);
 	cmd.change_cnt = 2;
-	cmd.changes[0] = (struct topic_change){ .setting = TOPIC_NUM_PARTITIONS, .num = 6 };
-	cmd.changes[1] = (struct topic_change){ .setting = TOPIC_NUM_PARTITIONS, .num = 5 };
+	cmd.changes[0] = (struct setting_change){ .setting = TOPIC_NUM_PARTITIONS, .num = 6 };
+	cmd.changes[1] = (struct setting_change){ .setting = TOPIC_NUM_PARTITIONS, .num = 5 };
 	assert_int_equal(apply(md, &cmd), -EPERM);
 	assert_int_equal(metadata_find_topic(md, "t")->partition_cnt, 4);
 	metadata_free(md);
@@ -163,7 +163,7 @@ static void test_several_partitions_get_no_key_index_later(void **state)
 
 	assert_int_equal(create(md, "t", 1), 0);
 	cmd = topic_cmd(md, "t", METADATA_CONFIG);
-	cmd.changes[cmd.change_cnt++] = (struct topic_change){ TOPIC_KEY_INDEX, .num = 1 };
+	cmd.changes[cmd.change_cnt++] = (struct setting_change){ TOPIC_KEY_INDEX, .num = 1 };
 	assert_int_equal(metadata_check_proposal(md, &cmd, message), 0);
 	assert_int_equal(set_num(md, "t", TOPIC_NUM_PARTITIONS, false, 2), 0);
 	assert_int_equal(metadata_check_proposal(md, &cmd, message), -EINVAL);
@@ -183,8 +183,8 @@ static void test_settings_are_all_or_none(void **state)
 	assert_int_equal(create(md, "t", 1), 0);
 	cmd = topic_cmd(md, "t", METADATA_CONFIG);
 	cmd.change_cnt = 2;
-	cmd.changes[0] = (struct topic_change){ .setting = TOPIC_RETENTION_MS, .num = 5 };
-	cmd.changes[1] = (struct topic_change){ .setting = TOPIC_SEGMENT_MS, .num = 0 };
+	cmd.changes[0] = (struct setting_change){ .setting = TOPIC_RETENTION_MS, .num = 5 };
+	cmd.changes[1] = (struct setting_change){ .setting = TOPIC_SEGMENT_MS, .num = 0 };
 	assert_int_equal(apply(md, &cmd), -EINVAL);
 	assert_int_equal(setting_count(metadata_find_topic(md, "t")->own.set, 0, TOPIC_SETTING_CNT),
 			 0);
@@ -369,7 +369,7 @@ static void random_changes(struct metadata_cmd *cmd)
 {
 	cmd->change_cnt = dice(4);
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
-		struct topic_change *c = &cmd->changes[i];
+		struct setting_change *c = &cmd->changes[i];
 
 		c->setting = (enum topic_setting)dice(TOPIC_SETTING_CNT);
 		c->reset = !dice(3);
@@ -389,7 +389,7 @@ static void random_group_changes(struct metadata_cmd *cmd)
 {
 	cmd->group_change_cnt = dice(4);
 	for (unsigned i = 0; i < cmd->group_change_cnt; i++) {
-		struct group_change *c = &cmd->group_changes[i];
+		struct setting_change *c = &cmd->group_changes[i];
 
 		c->setting = (enum group_setting)dice(GROUP_SETTING_CNT);
 		c->reset = !dice(3);
@@ -590,7 +590,7 @@ static void test_a_snapshot_with_idle_fields_is_none(void **state)
 	cmd = topic_cmd(md, "orders", METADATA_CONFIG);
 	cmd.change_cnt = 1;
 	cmd.changes[0] =
-		(struct topic_change){ .setting = TOPIC_HOT_KEYS, .text = "a,b", .text_len = 3 };
+		(struct setting_change){ .setting = TOPIC_HOT_KEYS, .text = "a,b", .text_len = 3 };
 	assert_int_equal(apply(md, &cmd), 0);
 	metadata_encode(md, &b);
 	at = memmem(b.data, b.len, name, strlen(name));

@@ -111,7 +111,7 @@ static void test_a_deleted_group_is_gone(void **state)
 	cmd = group_cmd(md, "g", METADATA_GROUP_CONFIG);
 	cmd.group_change_cnt = 1;
 	cmd.group_changes[0] =
-		(struct group_change){ .setting = GROUP_COMMIT, .num = COMMIT_MANUAL };
+		(struct setting_change){ .setting = GROUP_COMMIT, .num = COMMIT_MANUAL };
 	assert_int_equal(apply(md, &cmd), 0);
 	cmd.kind = METADATA_GROUP_DELETE;
 	assert_int_equal(apply(md, &cmd), 0);
@@ -157,9 +157,9 @@ static void test_settings_are_all_or_none(void **state)
 	assert_int_equal(create(md, "g", 1), 0);
 	cmd = group_cmd(md, "g", METADATA_GROUP_CONFIG);
 	cmd.group_change_cnt = 2;
-	cmd.group_changes[0] = (struct group_change){ .setting = GROUP_MAX_DELIVERIES, .num = 3 };
+	cmd.group_changes[0] = (struct setting_change){ .setting = GROUP_MAX_DELIVERIES, .num = 3 };
 	cmd.group_changes[1] =
-		(struct group_change){ .setting = GROUP_SESSION_TIMEOUT_MS, .num = 99 };
+		(struct setting_change){ .setting = GROUP_SESSION_TIMEOUT_MS, .num = 99 };
 	assert_int_equal(apply(md, &cmd), -EINVAL);
 	assert_int_equal(setting_count(metadata_find_group(md, "g")->own.set, 0, GROUP_SETTING_CNT),
 			 0);
@@ -179,17 +179,17 @@ static void test_dead_letters_need_a_topic(void **state)
 	assert_int_equal(create(md, "a b", 1), 0);
 	cmd = group_cmd(md, "a b", METADATA_GROUP_CONFIG);
 	cmd.group_change_cnt = 1;
-	cmd.group_changes[0] = (struct group_change){ .setting = GROUP_MAX_DELIVERIES, .num = 3 };
+	cmd.group_changes[0] = (struct setting_change){ .setting = GROUP_MAX_DELIVERIES, .num = 3 };
 	assert_int_equal(apply(md, &cmd), -EINVAL);
 	assert_string_equal(result.sentence,
 			    "dlq must be set: the default \"a b.dlq\" is not a valid topic name");
 	cmd.group_change_cnt = 2;
 	cmd.group_changes[1] =
-		(struct group_change){ .setting = GROUP_DLQ, .text = "dead", .text_len = 4 };
+		(struct setting_change){ .setting = GROUP_DLQ, .text = "dead", .text_len = 4 };
 	assert_int_equal(apply(md, &cmd), 0);
 	assert_string_equal(metadata_find_group(md, "a b")->own.dlq, "dead");
 	cmd.group_change_cnt = 1;
-	cmd.group_changes[0] = (struct group_change){ .setting = GROUP_DLQ, .reset = true };
+	cmd.group_changes[0] = (struct setting_change){ .setting = GROUP_DLQ, .reset = true };
 	assert_int_equal(apply(md, &cmd), -EINVAL);
 	metadata_free(md);
 }
@@ -359,9 +359,9 @@ static struct metadata_cmd internal_cmd(const char *name, uint32_t number)
 	cmd.partition_cnt = 50;
 	cmd.mode = 0600;
 	cmd.change_cnt = 2;
-	cmd.changes[0] = (struct topic_change){ .setting = TOPIC_RETENTION_MS, .num = -1 };
+	cmd.changes[0] = (struct setting_change){ .setting = TOPIC_RETENTION_MS, .num = -1 };
 	cmd.changes[1] =
-		(struct topic_change){ .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT };
+		(struct setting_change){ .setting = TOPIC_CLEANUP_POLICY, .num = CLEANUP_COMPACT };
 	return cmd;
 }
 

@@ -113,10 +113,10 @@ static int set_schema(struct metadata *md, const char *subject)
 
 	memcpy(cmd.topic_id, metadata_find_topic(md, "t")->id, 16);
 	cmd.change_cnt = 1;
-	cmd.changes[0] = (struct topic_change){ .setting = TOPIC_SCHEMA,
-						.reset = !*subject,
-						.text = subject,
-						.text_len = strlen(subject) };
+	cmd.changes[0] = (struct setting_change){ .setting = TOPIC_SCHEMA,
+						  .reset = !*subject,
+						  .text = subject,
+						  .text_len = strlen(subject) };
 	return apply(md, &cmd);
 }
 

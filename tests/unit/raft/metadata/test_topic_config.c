@@ -12,7 +12,7 @@
 #include "lib/base/duration.h"
 #include "raft/metadata/topic_config.h"
 
-static struct topic_change changes[TOPIC_CHANGE_MAX];
+static struct setting_change changes[TOPIC_CHANGE_MAX];
 static unsigned change_cnt;
 static char sentence[SENTENCE_MAX];
 
@@ -147,8 +147,8 @@ static void test_refusals_say_what_is_wrong(void **state)
 
 static int64_t effective_compression(int64_t stored, const char *spelling, int64_t default_type)
 {
-	const struct topic_change change = { TOPIC_COMPRESSION_TYPE, false, stored, spelling,
-					     strlen(spelling) };
+	const struct setting_change change = { TOPIC_COMPRESSION_TYPE, false, stored, spelling,
+					       strlen(spelling) };
 	struct topic_config stored_config = { 0 }, broker = { .compression_type = default_type },
 			    merged;
 

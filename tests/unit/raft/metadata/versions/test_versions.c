@@ -97,8 +97,8 @@ static unsigned group_since(const char *text)
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_CONFIG };
 	char message[SENTENCE_MAX];
 
-	assert_int_equal(group_config_parse(text, strlen(text), cmd.group_changes,
-					    &cmd.group_change_cnt, message),
+	assert_int_equal(setting_changes_parse(&group_rules, text, strlen(text), cmd.group_changes,
+					       &cmd.group_change_cnt, message),
 			 0);
 	return metadata_settings_since(&cmd);
 }
