@@ -15,6 +15,7 @@
 
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -138,7 +139,7 @@ static int64_t find_entry(const struct parts *all, const uint8_t id[16], uint32_
 
 	memcpy(key, id, 16);
 	le32_store(key + 16, partition);
-	found = b->len ? bsearch(key, b->data, b->len / ENTRY_LEN, ENTRY_LEN, compare) : NULL;
+	found = buf_search(b, key, ENTRY_LEN, compare);
 	return found ? (int64_t)le64_load(found + 20) : 0;
 }
 

@@ -1,5 +1,7 @@
 #include "daemon/access/accounts.h"
 
+#include "lib/base/sort.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -40,16 +42,11 @@ static bool take_id(char **line, uint32_t *ret)
 	return id < UINT32_MAX;
 }
 
-static int by_name(const void *a, const void *b)
-{
-	return strcmp(((const struct account *)a)->name, ((const struct account *)b)->name);
-}
-
 static int by_name_and_line(const void *a, const void *b)
 {
 	const struct account *x = a, *y = b;
 
-	return by_name(a, b) ? by_name(a, b) : (x->name > y->name) - (x->name < y->name);
+	return order_str(a, b) ? order_str(a, b) : (x->name > y->name) - (x->name < y->name);
 }
 
 static int load(struct accounts *all)
@@ -64,9 +61,7 @@ static int load(struct accounts *all)
 		if (strsep(&line, ":") && take_id(&line, &a.uid) && take_id(&line, &a.gid))
 			buf_put(&all->index, &a, sizeof(a));
 	}
-	if (all->index.len)
-		qsort(all->index.data, all->index.len / sizeof(struct account),
-		      sizeof(struct account), by_name_and_line);
+	buf_sort(&all->index, sizeof(struct account), by_name_and_line);
 	return r ? r : buf_err(&all->index);
 }
 
@@ -86,11 +81,12 @@ int accounts_find(struct accounts *all, const char *name, uint32_t *ret_uid, uin
 	if (all->err)
 		return all->err;
 	first = (const struct account *)all->index.data;
-	a = first ? bsearch(&key, first, all->index.len / sizeof(key), sizeof(key), by_name) : NULL;
+	a = first ? bsearch(&key, first, all->index.len / sizeof(key), sizeof(key), order_str)
+		  : NULL;
 	if (!a)
 		return -ENOENT;
 	/* As in the C library, the first line with a name wins. */
-	while (a > first && !by_name(a - 1, a))
+	while (a > first && !order_str(a - 1, a))
 		a--;
 	*ret_uid = a->uid;
 	*ret_gid = a->gid;

@@ -1,6 +1,7 @@
 #include "daemon/broker/counters.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -16,13 +17,6 @@ static struct saved *saved_at(const struct relay *r, uint32_t which)
 	return (struct saved *)r->m->counters[which];
 }
 
-static int by_name(const void *a, const void *b)
-{
-	const struct counter *x = a, *y = b;
-
-	return (x->name > y->name) - (x->name < y->name);
-}
-
 int counters_open(struct counters *c, const struct relay *r)
 {
 	const struct saved *k = r ? saved_at(r, r->m->counters_at) : NULL;
@@ -35,7 +29,7 @@ int counters_open(struct counters *c, const struct relay *r)
 		return -ENOMEM;
 	c->cnt = k->cnt;
 	memcpy(c->before, k->v, k->cnt * sizeof(*c->before));
-	qsort(c->before, c->cnt, sizeof(*c->before), by_name);
+	qsort(c->before, c->cnt, sizeof(*c->before), order_u64);
 	return 0;
 }
 
@@ -105,7 +99,7 @@ static void put_line(const struct counters *c, struct saved *k, const char *line
 	}
 	now.name = hash_xxh3(line, (size_t)(space - line));
 	now.value = value_of(space + 1, end, &has_point);
-	before = c->cnt ? bsearch(&now, c->before, c->cnt, sizeof(now), by_name) : NULL;
+	before = c->cnt ? bsearch(&now, c->before, c->cnt, sizeof(now), order_u64) : NULL;
 	now.value += before ? before->value : 0;
 	buf_put(out, line, (size_t)(space - line));
 	put_value(out, now.value, has_point);

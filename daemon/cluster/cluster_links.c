@@ -16,6 +16,7 @@
 #include "daemon/cluster/cluster_impl.h"
 
 #include "lib/base/log.h"
+#include "lib/base/sort.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -125,13 +126,6 @@ static void take_clock(const struct cluster *c, struct peer *p, int64_t skew_ms)
 	p->has_clock = true;
 }
 
-static int compare_skews(const void *a, const void *b)
-{
-	const int64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 /* The last clock of a broker that is down still counts, because it advances with mono_ms. */
 static void share_clocks(const struct cluster *c)
 {
@@ -150,7 +144,7 @@ static void share_clocks(const struct cluster *c)
 		if (p->has_clock)
 			skews[cnt++] = p->skew_ms;
 	}
-	qsort(skews, cnt, sizeof(*skews), compare_skews);
+	qsort(skews, cnt, sizeof(*skews), order_i64);
 	if (cnt)
 		others =
 			(struct store_clocks){ CLOCKS_KNOWN, skews[(cnt - 1) / 2], skews[cnt / 2] };

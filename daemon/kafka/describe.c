@@ -7,6 +7,7 @@
 #include "lib/protocol/place.h"
 
 #include "lib/base/array.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -462,14 +463,6 @@ struct page {
 	bool is_all;
 };
 
-static int by_name(const void *a, const void *b)
-{
-	const struct word *x = a, *y = b;
-	int r = x->len && y->len ? memcmp(x->text, y->text, MIN(x->len, y->len)) : 0;
-
-	return r ? r : (x->len > y->len) - (x->len < y->len);
-}
-
 static struct word *names_of(const struct page *p, size_t *ret_cnt)
 {
 	*ret_cnt = p->names.len / sizeof(struct word);
@@ -508,8 +501,8 @@ static void list_from_start(struct request *r, struct page *p)
 
 	first = ARRAY_SEARCH(
 		i, 0, end,
-		by_name((struct word[]){ word_of(metadata_live_topic_at(md, i)->name) },
-			&p->start.topic) < 0);
+		order_word((struct word[]){ word_of(metadata_live_topic_at(md, i)->name) },
+			   &p->start.topic) < 0);
 	end = first + (uint32_t)p->limit + 2;
 	for (; first < end && (mt = metadata_live_topic_at(md, first)); first++) {
 		const struct word name = { mt->name, strlen(mt->name) };
@@ -528,7 +521,7 @@ static bool is_start_valid(const struct page *p)
 	bool has_start = p->is_all || !p->start.topic.text;
 
 	for (size_t i = 0; i < cnt && !has_start; i++)
-		has_start = !by_name(&v[i], &p->start.topic);
+		has_start = !order_word(&v[i], &p->start.topic);
 	return has_start && p->start.partition >= 0;
 }
 
@@ -538,9 +531,10 @@ static void sort_from_start(struct page *p)
 	struct word *v = names_of(p, &cnt);
 
 	if (cnt)
-		qsort(v, cnt, sizeof(*v), by_name);
+		qsort(v, cnt, sizeof(*v), order_word);
 	for (size_t i = 0; i < cnt; i++)
-		if (by_name(&v[i], &p->start.topic) >= 0 && (!left || by_name(&v[i], &v[left - 1])))
+		if (order_word(&v[i], &p->start.topic) >= 0 &&
+		    (!left || order_word(&v[i], &v[left - 1])))
 			v[left++] = v[i];
 	p->names.len = left * sizeof(*v);
 }
@@ -583,7 +577,7 @@ static int32_t list_page(struct request *r, struct page *p, const struct gateway
 		struct be_topic *t;
 		int error = find_page_topic(r, p, v[i], &t);
 
-		if (t && !by_name(&v[i], &p->start.topic))
+		if (t && !order_word(&v[i], &p->start.topic))
 			range[0] = MIN((uint32_t)p->start.partition, t->part_cnt);
 		if (t)
 			range[1] = MIN(range[0] + left, t->part_cnt);

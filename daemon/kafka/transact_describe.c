@@ -13,6 +13,7 @@
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
 #include "lib/base/pattern.h"
+#include "lib/base/sort.h"
 #include "lib/protocol/place.h"
 
 #include <errno.h>
@@ -259,13 +260,6 @@ static void in_states(struct call *q, struct list_job *l)
 		q->in.err = -ENOMEM;
 }
 
-static int by_value(const void *a, const void *b)
-{
-	int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
 static void in_producers(struct call *q, struct list_job *l)
 {
 	size_t cnt = (size_t)in_limited_cnt(q);
@@ -277,7 +271,7 @@ static void in_producers(struct call *q, struct list_job *l)
 	}
 	while (l->producer_cnt < cnt)
 		l->producers[l->producer_cnt++] = in_i64(q);
-	qsort(l->producers, cnt, sizeof(*l->producers), by_value);
+	qsort(l->producers, cnt, sizeof(*l->producers), order_i64);
 }
 
 /* Returns false if the pattern is invalid. */
@@ -304,7 +298,7 @@ static bool is_selected(const struct list_job *l, const struct txn_description *
 	if (l->has_states && !(l->states & state_bit((struct word){ d->state, strlen(d->state) })))
 		return false;
 	if (l->producer_cnt &&
-	    !bsearch(&d->producer, l->producers, l->producer_cnt, sizeof(*l->producers), by_value))
+	    !bsearch(&d->producer, l->producers, l->producer_cnt, sizeof(*l->producers), order_i64))
 		return false;
 	if (l->duration_ms >= 0 && now_ms - d->started_ms <= l->duration_ms)
 		return false;

@@ -2,6 +2,7 @@
 #include "daemon/mirrors/run.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -171,11 +172,6 @@ static int stage_await_quiet(struct run *r)
 	return run_pause(r, MAX(r->quiet_ms + quiet_ms - run_now(r), (int64_t)1));
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-	return memcmp(a, b, 16);
-}
-
 /* A mirror that is newer than the ends has not been waited for. */
 int stage_release(struct run *r)
 {
@@ -190,7 +186,7 @@ int stage_release(struct run *r)
 			buf_put(&r->work, ends[i].topic_id, 16);
 	if (!r->work.len || buf_err(&r->work))
 		return buf_err(&r->work);
-	qsort(r->work.data, r->work.len / 16, 16, compare_ids);
+	qsort(r->work.data, r->work.len / 16, 16, order_id);
 	release.data = (struct word){ (const char *)r->work.data, r->work.len };
 	return run_propose_link(r, &release) ?: -EINPROGRESS;
 }

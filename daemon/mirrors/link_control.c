@@ -2,6 +2,7 @@
 #include "daemon/mirrors/link_request.h"
 
 #include "lib/base/name.h"
+#include "lib/base/sort.h"
 #include "lib/base/word_parse.h"
 
 #include <errno.h>
@@ -115,19 +116,13 @@ static int add_topic(struct parser *p, struct word w)
 	return 0;
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-	return memcmp(a, b, 16);
-}
-
 static void sort_ids(struct buf *ids)
 {
 	size_t len = 0;
 
-	if (ids->len)
-		qsort(ids->data, ids->len / 16, 16, compare_ids);
+	buf_sort(ids, 16, order_id);
 	for (size_t pos = 0; pos < ids->len; pos += 16) {
-		if (len && !compare_ids(ids->data + len - 16, ids->data + pos))
+		if (len && !order_id(ids->data + len - 16, ids->data + pos))
 			continue;
 		memmove(ids->data + len, ids->data + pos, 16);
 		len += 16;

@@ -2,6 +2,7 @@
 
 #include "daemon/mirrors/run.h"
 #include "lib/base/name.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -180,11 +181,6 @@ static struct word text_of(const struct json_tree *t, uint32_t object, const cha
 				      : word_of(NULL);
 }
 
-int registry_compare_versions(const void *a, const void *b)
-{
-	return (le32_load(a) > le32_load(b)) - (le32_load(a) < le32_load(b));
-}
-
 int registry_get_versions(const struct mirror_row *row, struct buf *out,
 			  char ret_message[SENTENCE_MAX])
 {
@@ -202,7 +198,7 @@ int registry_get_versions(const struct mirror_row *row, struct buf *out,
 	}
 	json_tree_fini(&t);
 	if (!r && out->len)
-		qsort(out->data, out->len / 4, 4, registry_compare_versions);
+		qsort(out->data, out->len / 4, 4, order_u32);
 	return r;
 }
 

@@ -49,7 +49,6 @@ MUST_CHECK int registry_parse(const struct mirror_row *row, enum json_type type,
 /* Appends a list of versions as ascending u32 values. A missing subject has none. */
 MUST_CHECK int registry_get_versions(const struct mirror_row *row, struct buf *out,
 				     char ret_message[SENTENCE_MAX]);
-int registry_compare_versions(const void *a, const void *b);
 MUST_CHECK int registry_get_version(const struct mirror_row *row, struct registry_version *ret,
 				    char ret_message[SENTENCE_MAX]);
 /* Takes the next field that an import drops. *at starts at 0. Returns false at the end. */

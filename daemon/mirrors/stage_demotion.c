@@ -2,6 +2,7 @@
 #include "daemon/mirrors/run.h"
 
 #include "daemon/coordinators/groups/coordinator.h"
+#include "lib/base/sort.h"
 #include "raft/metadata/access/copies.h"
 
 #include <errno.h>
@@ -130,11 +131,6 @@ static bool awaits_source(const struct metadata_topic *t)
 	return mirror_has_reached(t, STEP_SEALED) && !mirror_has_reached(t, STEP_PLANNED);
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-	return memcmp(a, b, 16);
-}
-
 static int ask_ends(struct run *r)
 {
 	const struct metadata_topic *t;
@@ -144,7 +140,7 @@ static int ask_ends(struct run *r)
 			buf_put(&r->work, t->mirror->source_id, 16);
 	if (!r->work.len || buf_err(&r->work))
 		return buf_err(&r->work);
-	qsort(r->work.data, r->work.len / 16, 16, compare_ids);
+	qsort(r->work.data, r->work.len / 16, 16, order_id);
 	run_begin_peer(r, PEER_ENDS);
 	for (size_t pos = 0; pos < r->work.len; pos += 16) {
 		struct mirror_row row = { 0 };

@@ -9,6 +9,7 @@
 #include "daemon/mirrors/run.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/sort.h"
 #include "lib/protocol/call.h"
 
 #include <errno.h>
@@ -309,9 +310,7 @@ int stage_store_commits(struct run *r)
 		r->free_state = free_storing;
 		if (!s)
 			return -ENOMEM;
-		if (r->ends.len)
-			qsort(r->ends.data, r->ends.len / sizeof(struct source_end),
-			      sizeof(struct source_end), compare_ends);
+		buf_sort(&r->ends, sizeof(struct source_end), compare_ends);
 	}
 	for (unsigned i = 0; i < s->cnt; i++)
 		is_settled &= settle(r, s, &s->requests[i]);

@@ -1,6 +1,7 @@
 /* Fetches the unfinished commits and the groups' owners from a topicfs source. */
 #include "daemon/mirrors/run.h"
 
+#include "lib/base/sort.h"
 #include "lib/protocol/call.h"
 
 #include <errno.h>
@@ -57,18 +58,13 @@ int stage_await_commits(struct run *r)
 
 /* ---- Owners ---- */
 
-static int compare_names(const void *a, const void *b)
-{
-	return strcmp(a, b);
-}
-
-static_assert(offsetof(struct source_group, name) == 0, "see compare_names()");
+static_assert(offsetof(struct source_group, name) == 0, "see order_chars()");
 
 const struct source_group *run_find_group(const struct run *r, const char *name)
 {
 	size_t cnt = r->groups.len / sizeof(struct source_group);
 
-	return cnt ? bsearch(name, r->groups.data, cnt, sizeof(struct source_group), compare_names)
+	return cnt ? bsearch(name, r->groups.data, cnt, sizeof(struct source_group), order_chars)
 		   : NULL;
 }
 
@@ -107,8 +103,6 @@ int stage_read_owners(struct run *r)
 		memcpy(g.name, row.name.text, MIN(row.name.len, sizeof(g.name) - 1));
 		buf_put(&r->groups, &g, sizeof(g));
 	}
-	if (r->groups.len)
-		qsort(r->groups.data, r->groups.len / sizeof(struct source_group),
-		      sizeof(struct source_group), compare_names);
+	buf_sort(&r->groups, sizeof(struct source_group), order_chars);
 	return buf_err(&r->groups);
 }

@@ -11,6 +11,7 @@
 #include "daemon/mirrors/run.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -327,8 +328,8 @@ static int create_subject(struct run *r, const char *name)
 
 static void follow_deletion(struct importing *s, uint32_t version, bool is_live)
 {
-	bool is_live_there = s->live.len && bsearch(&version, s->live.data, s->live.len / 4, 4,
-						    registry_compare_versions);
+	bool is_live_there =
+		s->live.len && bsearch(&version, s->live.data, s->live.len / 4, 4, order_u32);
 
 	s->has_deleted |= is_live_there && !is_live;
 	if (is_live && !is_live_there)
@@ -456,11 +457,6 @@ static int take_head(struct run *r)
 	return err ? end_subject(r, err) : ask_versions(r, current_subject(s)->name);
 }
 
-static int compare_hashes(const void *a, const void *b)
-{
-	return memcmp(a, b, 8);
-}
-
 static int next_subject(struct run *r)
 {
 	const struct buf *known = &r->link->steward->subjects;
@@ -486,7 +482,7 @@ static int next_subject(struct run *r)
 				 hash_xxh3(subject->name, strlen(subject->name)));
 	if (err || !s->versions.len ||
 	    (!r->is_job && known->len &&
-	     bsearch(&s->hash, known->data, known->len / 8, 8, compare_hashes)))
+	     bsearch(&s->hash, known->data, known->len / 8, 8, order_u64)))
 		return end_subject(r, err);
 	registry_put_path(&s->batch.requests, "/subjects/", subject->name, "/versions");
 	registry_put_path(&s->batch.requests, "/config/", subject->name, "?defaultToGlobal=true");
@@ -579,8 +575,7 @@ static int finish(struct run *r)
 	if (s->batch.was_delayed && !r->is_job)
 		steward->import_ms =
 			run_now(r) + MIN(PAUSE_FACTOR * (run_now(r) - r->began_ms), REFRESH_MS);
-	if (s->compared.len)
-		qsort(s->compared.data, s->compared.len / 8, 8, compare_hashes);
+	buf_sort(&s->compared, 8, order_u64);
 	steward->subjects = s->compared;
 	s->compared = old;
 	if (run_now(r) - steward->subjects_ms >= REFRESH_MS) {

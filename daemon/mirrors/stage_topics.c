@@ -2,6 +2,7 @@
 #include "daemon/mirrors/run.h"
 
 #include "lib/base/name.h"
+#include "lib/base/sort.h"
 #include "raft/metadata/access/copies.h"
 
 #include <errno.h>
@@ -16,18 +17,13 @@ static_assert(CHUNK_CNT * 4 <= METADATA_ANSWER_CNT, "three tasks and a job creat
 
 /* ---- The source's topics ---- */
 
-static int compare_names(const void *a, const void *b)
-{
-	return strcmp(a, b);
-}
-
-static_assert(offsetof(struct source_topic, name) == 0, "see compare_names()");
+static_assert(offsetof(struct source_topic, name) == 0, "see order_chars()");
 
 const struct source_topic *run_find_topic(const struct run *r, const char *name)
 {
 	size_t cnt = r->topics.len / sizeof(struct source_topic);
 
-	return cnt ? bsearch(name, r->topics.data, cnt, sizeof(struct source_topic), compare_names)
+	return cnt ? bsearch(name, r->topics.data, cnt, sizeof(struct source_topic), order_chars)
 		   : NULL;
 }
 
@@ -140,9 +136,7 @@ int stage_read_topics(struct run *r)
 	buf_reset(&r->topics);
 	while (mirror_row_next(&rows, &row))
 		add_topic(r, &row);
-	if (r->topics.len)
-		qsort(r->topics.data, r->topics.len / sizeof(struct source_topic),
-		      sizeof(struct source_topic), compare_names);
+	buf_sort(&r->topics, sizeof(struct source_topic), order_chars);
 	if (!r->is_topicfs || buf_err(&r->topics))
 		return buf_err(&r->topics);
 	r->described_ms = run_host(r)->now_ms;

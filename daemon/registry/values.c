@@ -4,6 +4,7 @@
 #include "daemon/registry/schemas.h"
 #include "lib/base/array.h"
 #include "lib/base/hash.h"
+#include "lib/base/sort.h"
 #include "lib/schema/plain.h"
 #include "lib/schema/schema.h"
 
@@ -26,13 +27,6 @@ void values_fini(struct values *v)
 {
 	free(v->schemas);
 	*v = (struct values){ 0 };
-}
-
-static int compare_ids(const void *a, const void *b)
-{
-	const struct value_schema *x = a, *y = b;
-
-	return (x->id > y->id) - (x->id < y->id);
 }
 
 static void add_schema(struct buf *all, const struct metadata_schema *m,
@@ -70,7 +64,7 @@ static int update_index(struct host *host)
 	*v = (struct values){ (struct value_schema *)all.data, all.len / sizeof(*v->schemas),
 			      applied };
 	if (v->cnt)
-		qsort(v->schemas, v->cnt, sizeof(*v->schemas), compare_ids);
+		qsort(v->schemas, v->cnt, sizeof(*v->schemas), order_u32);
 	return 0;
 }
 

@@ -22,6 +22,7 @@
 #include "daemon/tiering/tiering_floor.h"
 #include "lib/base/assert.h"
 #include "lib/base/clock.h"
+#include "lib/base/sort.h"
 #include "store/tier/snapshot.h"
 
 #include <stdio.h>
@@ -112,23 +113,6 @@ static int by_partition(const void *a, const void *b)
 	return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-static int by_id(const void *a, const void *b)
-{
-	return memcmp(a, b, 16);
-}
-
-static void sort(struct buf *b, size_t size, int (*compare)(const void *a, const void *b))
-{
-	if (b->len)
-		qsort(b->data, b->len / size, size, compare);
-}
-
-static void *find(const struct buf *b, const void *key, size_t size,
-		  int (*compare)(const void *a, const void *b))
-{
-	return b->len ? bsearch(key, b->data, b->len / size, size, compare) : NULL;
-}
-
 /* Protects every object that these metadata refer to. */
 static void add_roots(struct tier_collector *c, const struct metadata *md)
 {
@@ -164,14 +148,14 @@ static int take_roots(struct tier_collector *c, const struct metadata *floor)
 		return -EBADMSG;
 	c->generation = tiering->generation;
 	add_roots(c, floor);
-	sort(&c->roots, sizeof(struct root), by_partition);
+	buf_sort(&c->roots, sizeof(struct root), by_partition);
 	for (uint32_t i = 0; i < tiering->deleted_cnt; i++) {
 		struct gone gone = { 0 };
 
 		memcpy(gone.id, tiering->deleted[i].id, 16);
 		buf_put(&c->gone, &gone, sizeof(gone));
 	}
-	sort(&c->gone, sizeof(struct gone), by_id);
+	buf_sort(&c->gone, sizeof(struct gone), order_id);
 	memcpy(c->owned[c->owned_cnt++], metadata_cluster_id(floor), 16);
 	for (uint32_t i = 0; i < tiering->ancestor_cnt; i++)
 		if (tiering->ancestors[i].objects == ANCESTOR_OWNED)
@@ -184,7 +168,7 @@ static const struct root *find_root(const struct tier_collector *c)
 	struct root own = { .partition = c->key.partition };
 
 	memcpy(own.topic_id, c->key.topic_id, 16);
-	return find(&c->roots, &own, sizeof(own), by_partition);
+	return buf_search(&c->roots, &own, sizeof(own), by_partition);
 }
 
 /* ---- The end of a sweep ---- */
@@ -391,7 +375,7 @@ static void walk(struct tier_collector *c, int err)
 	} else if (err) {
 		skip_partition(c, err);
 	} else {
-		sort(&c->marks, sizeof(struct tier_name), by_name);
+		buf_sort(&c->marks, sizeof(struct tier_name), by_name);
 		c->is_marked = true;
 		visit(c);
 	}
@@ -461,7 +445,7 @@ static bool is_needed(const struct tier_collector *c)
 {
 	const struct tier_name *name = &c->key.name;
 
-	return find(&c->marks, name, sizeof(*name), by_name) ||
+	return buf_search(&c->marks, name, sizeof(*name), by_name) ||
 	       (name->kind == TIER_RANGE && name->start < c->lost_end && name->end > c->lost_start);
 }
 
@@ -517,7 +501,8 @@ static void visit(struct tier_collector *c)
 			request(c, BUCKET_DELETE, visit);
 			return;
 		}
-		gone = is_own ? find(&c->gone, c->key.topic_id, sizeof(*gone), by_id) : NULL;
+		gone = is_own ? buf_search(&c->gone, c->key.topic_id, sizeof(*gone), order_id)
+			      : NULL;
 		if (gone)
 			gone->has_objects = true;
 	}

@@ -17,7 +17,7 @@
 /* The longest incomplete line of a producer that a snapshot has. */
 #define TAIL_MAX 256U
 
-static int by_key(const void *a, const void *b)
+int tier_group_record_compare(const void *a, const void *b)
 {
 	const struct tier_group_record *x = a, *y = b;
 
@@ -52,17 +52,18 @@ static int apply(struct offsets_copy *c, const struct record *rec)
 	const struct tier_group_record r = { c->has_producers ? TIER_PRODUCER_RECORD : c->idx,
 					     rec->key, rec->value, (uint8_t)rec->key_len,
 					     rec->value_len };
-	struct tier_group_record **slot = tfind(&r, &c->tree, by_key), *old = slot ? *slot : NULL;
+	struct tier_group_record **slot = tfind(&r, &c->tree, tier_group_record_compare),
+				 *old = slot ? *slot : NULL;
 	struct tier_group_record *copy;
 
 	if (rec->value_len == RECORD_NULL) {
-		c->is_changed |= tdelete(&r, &c->tree, by_key) != NULL;
+		c->is_changed |= tdelete(&r, &c->tree, tier_group_record_compare) != NULL;
 		free(old);
 		return 0;
 	}
 	copy = duplicate(&r);
 	if (copy && !slot)
-		slot = tsearch(copy, &c->tree, by_key);
+		slot = tsearch(copy, &c->tree, tier_group_record_compare);
 	if (!copy || !slot) {
 		free(copy);
 		return -ENOMEM;

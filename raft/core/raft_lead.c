@@ -3,6 +3,8 @@
  */
 #include "raft/core/raft_impl.h"
 
+#include "lib/base/sort.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,13 +60,6 @@ bool raft_is_settled(const struct raft *r)
 	return r->role == RAFT_LEADER && r->commit >= r->noop;
 }
 
-static int uint64_cmp(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 void raft_lead_commit(struct raft *r)
 {
 	uint64_t matches[RAFT_MEMBER_MAX], index;
@@ -82,7 +77,7 @@ void raft_lead_commit(struct raft *r)
 	}
 	if (!cnt)
 		return;
-	qsort(matches, cnt, sizeof(*matches), uint64_cmp);
+	qsort(matches, cnt, sizeof(*matches), order_u64);
 	index = matches[(cnt - 1) / 2];
 	if (index <= r->commit || raft_term_at(r, index) != r->term)
 		return;

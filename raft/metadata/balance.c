@@ -7,6 +7,7 @@
 #include "raft/metadata/balance.h"
 
 #include "lib/base/name.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -99,12 +100,6 @@ static int compare_node(const void *node, const void *broker)
 	return (x > y) - (x < y);
 }
 
-/* Both a key and a struct topic start with the ID. */
-static int compare_id(const void *x, const void *y)
-{
-	return memcmp(x, y, 16);
-}
-
 static struct partition *partition_of(const struct balance *b, const struct topic *t,
 				      uint32_t number)
 {
@@ -180,7 +175,7 @@ static void list_topics(struct balance *b, const struct metadata *md)
 		b->part_cnt += t->cnt;
 		b->topic_cnt++;
 	}
-	qsort(b->topics, b->topic_cnt, sizeof(*b->topics), compare_id);
+	qsort(b->topics, b->topic_cnt, sizeof(*b->topics), order_id);
 	b->stride = metadata_stride(MAX(b->part_cnt, 1U));
 }
 
@@ -229,7 +224,7 @@ void balance_free(struct balance *b)
 void balance_set_bytes(struct balance *b, const uint8_t topic_id[16], uint32_t partition,
 		       uint64_t bytes)
 {
-	const struct topic *t = bsearch(topic_id, b->topics, b->topic_cnt, sizeof(*t), compare_id);
+	const struct topic *t = bsearch(topic_id, b->topics, b->topic_cnt, sizeof(*t), order_id);
 
 	PRE(!b->has_begun);
 	if (t && partition < t->cnt)

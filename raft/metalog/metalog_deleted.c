@@ -9,6 +9,7 @@
 #include "raft/metalog/metalog_impl.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/sort.h"
 
 #include <stdlib.h>
 
@@ -18,15 +19,9 @@ struct topic_name {
 	uint64_t hash;
 };
 
-static int compare_ids(const void *a, const void *b)
-{
-	return memcmp(a, b, 16);
-}
-
 static void sort_by_id(struct buf *entries, size_t entry_len)
 {
-	if (entries->len)
-		qsort(entries->data, entries->len / entry_len, entry_len, compare_ids);
+	buf_sort(entries, entry_len, order_id);
 }
 
 /* A home with a suffix starts with this much of the topic's name. */
@@ -107,14 +102,14 @@ bool metalog_is_deleted(struct metalog *m, const uint8_t topic_id[16])
 	if (m->scanned_index < metadata_applied_index(m->md))
 		scan(m, (int64_t)metadata_applied_index(m->md), NULL);
 	return m->deleted.len &&
-	       bsearch(topic_id, m->deleted.data, m->deleted.len / 16, 16, compare_ids);
+	       bsearch(topic_id, m->deleted.data, m->deleted.len / 16, 16, order_id);
 }
 
 bool metalog_had_name(const struct metalog *m, const uint8_t topic_id[16], const char *name)
 {
 	size_t cnt = m->names.len / sizeof(struct topic_name);
 	const struct topic_name *n =
-		cnt ? bsearch(topic_id, m->names.data, cnt, sizeof(*n), compare_ids) : NULL;
+		cnt ? bsearch(topic_id, m->names.data, cnt, sizeof(*n), order_id) : NULL;
 	const char *dot = strrchr(name, '.');
 
 	return n && (n->hash == hash_stem(name, strlen(name)) ||

@@ -64,7 +64,7 @@ uint32_t group_offset_cnt(const struct group *g)
 /* With its places in the array and in the table. */
 static size_t entry_memory(size_t metadata_len)
 {
-	return sizeof(struct group_offset_entry) + 4 * sizeof(void *) + metadata_len;
+	return sizeof(struct group_offset_entry) + 3 * sizeof(void *) + metadata_len;
 }
 
 size_t group_offset_growth(const struct group *g, const uint8_t topic_id[16], uint32_t partition,

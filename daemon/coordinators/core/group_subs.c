@@ -8,20 +8,16 @@
 #include "lib/base/array.h"
 #include "lib/base/fund.h"
 #include "lib/base/hash.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdlib.h>
-
-static int by_text(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 static bool wants(const struct group_sub *sub, const char *name)
 {
 	if (sub->pattern)
 		return pattern_is_match(sub->compiled, name);
-	return bsearch(&name, sub->names, sub->name_cnt, sizeof(*sub->names), by_text);
+	return bsearch(&name, sub->names, sub->name_cnt, sizeof(*sub->names), order_str);
 }
 
 bool group_wants(const struct group *g, const char *topic)
@@ -78,7 +74,7 @@ static struct group_sub *names_new(const char *const *topics, uint32_t cnt)
 	if (!names)
 		return NULL;
 	memcpy(names, topics, cnt * sizeof(*names));
-	qsort(names, cnt, sizeof(*names), by_text);
+	qsort(names, cnt, sizeof(*names), order_str);
 	for (uint32_t i = 0; i < cnt; i++)
 		if (!kept || strcmp(names[kept - 1], names[i])) {
 			names[kept++] = names[i];

@@ -4,6 +4,7 @@
 #include "daemon/coordinators/core/group.h"
 #include "lib/base/name.h"
 #include "lib/base/pattern.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -407,17 +408,12 @@ static int check_pattern(const char *pattern, unsigned line, char *ret_sentence)
 	return r == -EINVAL ? refuse(ret_sentence, line, "%s", why) : r;
 }
 
-static int by_text(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* Sorts the names and drops those that stand there again. */
 static uint32_t sort_topics(const char **topics, uint32_t cnt)
 {
 	uint32_t kept = 0;
 
-	qsort(topics, cnt, sizeof(*topics), by_text);
+	qsort(topics, cnt, sizeof(*topics), order_str);
 	for (uint32_t i = 0; i < cnt; i++)
 		if (!kept || strcmp(topics[kept - 1], topics[i]) != 0)
 			topics[kept++] = topics[i];

@@ -1,6 +1,8 @@
 /* Loads the groups of a shard from __consumer_offsets, at startup or after a failover. */
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
+#include "lib/base/sort.h"
+
 #include <errno.h>
 #include <search.h>
 #include <stdio.h>
@@ -141,15 +143,10 @@ static int load_intent(struct loader *l, struct coord_group *g, const struct gro
 	return buf_err(&l->intents);
 }
 
-static int by_id(const void *a, const void *b)
-{
-	return memcmp(a, b, 16);
-}
-
 static struct ghost *ghost_of(struct loader *l, struct be_partition *home, const uint8_t id[16])
 {
 	static const struct group_settings none;
-	void **found = tfind(id, &l->ghost_ids, by_id);
+	void **found = tfind(id, &l->ghost_ids, order_id);
 	struct ghost *gh;
 
 	if (found)
@@ -162,7 +159,7 @@ static struct ghost *ghost_of(struct loader *l, struct be_partition *home, const
 	gh->g.home = home;
 	gh->g.be.hash = home->number;
 	list_put(&l->ghosts, &gh->link);
-	return tsearch(gh->g.be.id, &l->ghost_ids, by_id) ? gh : NULL;
+	return tsearch(gh->g.be.id, &l->ghost_ids, order_id) ? gh : NULL;
 }
 
 /* Writes what the deletion did not come to, or lost. */
@@ -190,7 +187,7 @@ static void ghosts_free(struct loader *l)
 	LIST_FOREACH_SAFE(pos, tmp, &l->ghosts) {
 		struct ghost *gh = LIST_ENTRY(pos, struct ghost, link);
 
-		tdelete(gh->g.be.id, &l->ghost_ids, by_id);
+		tdelete(gh->g.be.id, &l->ghost_ids, order_id);
 		group_free(gh->g.core);
 		buf_fini(&gh->g.label);
 		buf_fini(&gh->g.kafka.loaded);

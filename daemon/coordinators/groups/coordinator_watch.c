@@ -5,6 +5,7 @@
 #include "daemon/coordinators/groups/coordinator_watch.h"
 
 #include "lib/base/array.h"
+#include "lib/base/sort.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -114,19 +115,13 @@ static uint64_t hash_of(const struct coord_who *who)
 	return hash_xxh3(who->id, strlen(who->id)) | 1;
 }
 
-static int by_hash(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
 static struct coord_seen *find_seen(const struct buf *members, uint64_t hash)
 {
 	size_t cnt = members->len / sizeof(struct coord_seen);
 
-	return hash && cnt ? bsearch(&hash, members->data, cnt, sizeof(struct coord_seen), by_hash)
-			   : NULL;
+	return hash && cnt
+		       ? bsearch(&hash, members->data, cnt, sizeof(struct coord_seen), order_u64)
+		       : NULL;
 }
 
 struct coord_seen *coord_seen_of(const struct coord_watch *w, const struct coord_who *who)
@@ -196,7 +191,7 @@ static void update_members(struct coord_group *g, const struct coord_who *all, s
 	count_failures(w, watch_now_ms(g->c), watch_interval_ms(g));
 	w->has_joined |= has_joined;
 	if (cnt)
-		qsort(members.data, cnt, sizeof(*old), by_hash);
+		qsort(members.data, cnt, sizeof(*old), order_u64);
 	buf_fini(&w->members);
 	w->members = members;
 }

@@ -4,6 +4,7 @@
 #include "daemon/coordinators/producers/producers_impl.h"
 
 #include "lib/base/log.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -289,17 +290,10 @@ struct in_log {
 	int64_t off; /* all of them are current up to this offset */
 };
 
-static int by_number(const void *a, const void *b)
-{
-	const struct numbered *x = a, *y = b;
-
-	return x->number < y->number ? -1 : x->number > y->number;
-}
-
 static struct producer *find_number(const struct in_log *l, int64_t number)
 {
 	struct numbered want = { .number = number };
-	const struct numbered *found = bsearch(&want, l->v, l->cnt, sizeof(want), by_number);
+	const struct numbered *found = bsearch(&want, l->v, l->cnt, sizeof(want), order_i64);
 
 	return found ? found->p : NULL;
 }
@@ -345,7 +339,7 @@ static int collect(struct producers *all, struct be_partition *part, struct in_l
 			on_rewound(p);
 		ret->v[ret->cnt++] = (struct numbered){ p->s.number, p };
 	}
-	qsort(ret->v, ret->cnt, sizeof(*ret->v), by_number);
+	qsort(ret->v, ret->cnt, sizeof(*ret->v), order_i64);
 	return 0;
 }
 

@@ -3,6 +3,7 @@
 #include "daemon/kafka/groups/summary.h"
 
 #include "lib/base/array.h"
+#include "lib/base/sort.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -250,9 +251,7 @@ static void out_group(struct group_job *j, const struct summary *s)
 		out_str(q, group_strategy(r->core) == ASSIGN_RANGE ? "range" : "uniform");
 	while (group_member_next(r->core, v.slot, &v))
 		put_shares(r->core, v.slot, &targets);
-	if (targets.len)
-		qsort(targets.data, targets.len / sizeof(struct group_share),
-		      sizeof(struct group_share), by_target);
+	buf_sort(&targets, sizeof(struct group_share), by_target);
 	out_cnt(q, (int32_t)group_member_cnt(r->core));
 	while (next_member(r, &m))
 		out_member(j, &m, &targets);

@@ -10,7 +10,9 @@
 
 #include "daemon/coordinators/core/group_record.h"
 #include "daemon/coordinators/core/queue_record.h"
+#include "daemon/tiering/tiering_offsets.h"
 #include "lib/base/name.h"
+#include "lib/base/sort.h"
 #include "raft/metadata/versions/table.h"
 
 #include <errno.h>
@@ -47,14 +49,6 @@ static bool has_output(const struct metadata *md, const struct tier_snapshot *sn
 	return true;
 }
 
-static int by_key(const void *a, const void *b)
-{
-	const struct tier_group_record *x = a, *y = b;
-
-	return x->key_len != y->key_len ? x->key_len - y->key_len
-					: memcmp(x->key, y->key, x->key_len);
-}
-
 static int index_records(struct baseline *base)
 {
 	struct cursor records = base->older.snapshot.records;
@@ -65,8 +59,7 @@ static int index_records(struct baseline *base)
 			buf_put(&base->records, &g, sizeof(g));
 	if (buf_err(&base->records))
 		return backup_fail(-ENOMEM, "out of memory");
-	if (base->records.len)
-		qsort(base->records.data, base->records.len / sizeof(g), sizeof(g), by_key);
+	buf_sort(&base->records, sizeof(g), tier_group_record_compare);
 	return 0;
 }
 
@@ -104,8 +97,9 @@ static int64_t baseline_offset(const struct baseline *base, const struct record 
 {
 	const struct tier_group_record want = { .key = rec->key, .key_len = (uint8_t)rec->key_len };
 	size_t cnt = base->records.len / sizeof(want);
-	const struct tier_group_record *g =
-		cnt ? bsearch(&want, base->records.data, cnt, sizeof(want), by_key) : NULL;
+	const struct tier_group_record *g = cnt ? bsearch(&want, base->records.data, cnt,
+							  sizeof(want), tier_group_record_compare)
+						: NULL;
 	struct group_offset o;
 
 	return g && !group_offset_decode(g->value, g->value_len, &o) ? o.offset : -1;

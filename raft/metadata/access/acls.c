@@ -9,6 +9,7 @@
 #include "lib/base/fund.h"
 #include "lib/base/hash.h"
 #include "lib/base/name.h"
+#include "lib/base/sort.h"
 #include "raft/metadata/access/acls_impl.h"
 #include "raft/metadata/access/copies.h"
 #include "raft/metadata/access/removed.h"
@@ -575,20 +576,13 @@ struct subject {
 	char by_uid[sizeof(USER_TYPE) + 10], by_name[sizeof(USER_TYPE) + ACCESS_USER_NAME_MAX];
 };
 
-static int compare_ids(const void *a, const void *b)
-{
-	const uint32_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 static bool is_member(const struct subject *s, uint32_t gid)
 {
 	const struct access_user *u = s->user;
 
 	return identity_is_in_group(s->who, gid) || (u && u->gid == gid) ||
 	       (u && u->group_cnt &&
-		bsearch(&gid, u->groups, u->group_cnt, sizeof(gid), compare_ids));
+		bsearch(&gid, u->groups, u->group_cnt, sizeof(gid), order_u32));
 }
 
 /* The rules of a Group: or NotGroup: principal that apply to the user. */

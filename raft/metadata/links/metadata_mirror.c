@@ -1,5 +1,6 @@
 /* The rules of the topics that are or were mirrors. metadata_link.h has their states. */
 #include "lib/base/fund.h"
+#include "lib/base/sort.h"
 #include "raft/metadata/metadata_state.h"
 
 #include <errno.h>
@@ -10,14 +11,9 @@ bool metadata_is_mirror_of(const struct metadata_topic *t, uint64_t link)
 	return t && t->mirror && t->mirror->link == link && t->mirror->state != MIRROR_RELEASED;
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-	return memcmp(a, b, 16);
-}
-
 bool link_job_has(const struct link_job *job, const uint8_t topic_id[16])
 {
-	return !job->topic_cnt || bsearch(topic_id, job->topics, job->topic_cnt, 16, compare_ids);
+	return !job->topic_cnt || bsearch(topic_id, job->topics, job->topic_cnt, 16, order_id);
 }
 
 void metadata_free_mirror(struct metadata_mirror *m)

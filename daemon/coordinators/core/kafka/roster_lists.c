@@ -2,6 +2,7 @@
 #include "daemon/coordinators/core/kafka/roster_impl.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/sort.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -45,11 +46,6 @@ const char *topics_next(struct word *list)
 	return name;
 }
 
-static int by_text(const void *a, const void *b)
-{
-	return word_compare(*(const struct word *)a, *(const struct word *)b);
-}
-
 void in_topic_names(struct call *q, int32_t cnt, struct buf *out)
 {
 	struct buf names = { 0 };
@@ -64,7 +60,7 @@ void in_topic_names(struct call *q, int32_t cnt, struct buf *out)
 	}
 	v = (struct word *)names.data;
 	if (names.len)
-		qsort(v, names.len / sizeof(*v), sizeof(*v), by_text);
+		qsort(v, names.len / sizeof(*v), sizeof(*v), order_word);
 	for (size_t i = 0; i < names.len / sizeof(*v); i++) {
 		if (i && !word_compare(v[i - 1], v[i]))
 			continue;
@@ -83,17 +79,10 @@ uint64_t share_name_hash(const char *topic)
 	return hash_xxh3(topic, strlen(topic));
 }
 
-static int by_name(const void *a, const void *b)
-{
-	const struct roster_share *x = a, *y = b;
-
-	return (x->name_hash > y->name_hash) - (x->name_hash < y->name_hash);
-}
-
 static int by_partition(const void *a, const void *b)
 {
 	const struct roster_share *x = a, *y = b;
-	int order = by_name(a, b) ?: memcmp(x->topic_id, y->topic_id, 16);
+	int order = order_u64(a, b) ?: memcmp(x->topic_id, y->topic_id, 16);
 
 	return order ?: (x->partition > y->partition) - (x->partition < y->partition);
 }
@@ -143,7 +132,7 @@ const struct roster_share *shares_find(const struct buf *shares, const struct ro
 
 const struct roster_share *shares_find_topic(const struct buf *shares, uint64_t name_hash)
 {
-	return search(shares, &(struct roster_share){ .name_hash = name_hash }, by_name);
+	return search(shares, &(struct roster_share){ .name_hash = name_hash }, order_u64);
 }
 
 bool shares_have_topic(const struct buf *shares, const char *topic)
