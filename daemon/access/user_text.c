@@ -2,6 +2,7 @@
 
 #include "lib/base/array.h"
 #include "lib/base/utf8.h"
+#include "lib/base/word_parse.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -50,14 +51,10 @@ static bool find_field(struct word *line)
 static bool parse_id(struct word w, uint32_t *ret)
 {
 	uint64_t id = 0;
+	int err = word_parse_uint(w, UINT32_MAX - 1, &id);
 
-	for (size_t i = 0; i < w.len; i++) {
-		if (w.text[i] < '0' || w.text[i] > '9' || i == 10)
-			return false;
-		id = id * 10 + (uint64_t)(w.text[i] - '0');
-	}
 	*ret = (uint32_t)id;
-	return w.len && id < UINT32_MAX;
+	return !err && w.len <= 10;
 }
 
 static const char *parse_groups(struct word list, struct user_change *c)

@@ -17,6 +17,7 @@
 #include "fusefs/restart/relay.h"
 #include "replication/part_replica.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
 #include "replication/part_keys.h"
@@ -25,21 +26,12 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
-
-int64_t broker_now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return ts.tv_sec * 1000LL + ts.tv_nsec / 1000000;
-}
 
 void broker_clock(struct broker *b)
 {
 	b->host.mono_us = host_mono_us();
-	b->host.wall_ms = broker_now_ms();
+	b->host.wall_ms = clock_read_ms(CLOCK_REALTIME);
 	b->host.now_ms = store_stamp_ms(b->host.store, b->host.wall_ms, b->host.mono_us / 1000);
 	b->host.limiter.now_us = b->host.mono_us;
 	b->host.timers.now_ms = b->host.mono_us / 1000;
@@ -265,7 +257,8 @@ static int64_t stamp(void *ctx)
 {
 	struct broker *b = ctx;
 
-	b->host.now_ms = store_stamp_ms(b->host.store, broker_now_ms(), b->host.mono_us / 1000);
+	b->host.now_ms = store_stamp_ms(b->host.store, clock_read_ms(CLOCK_REALTIME),
+					b->host.mono_us / 1000);
 	return b->host.now_ms;
 }
 
@@ -537,7 +530,7 @@ static int register_broker(struct broker *b, char *sentence)
 	cmd.defaults_to_producer = !metadata_generation(md);
 	memcpy(cmd.directory_id, store_directory_id(b->host.store), 16);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", b->host.options->rack);
-	cmd.time_ms = broker_now_ms();
+	cmd.time_ms = clock_read_ms(CLOCK_REALTIME);
 	r = raise_version(b, sentence)
 		    ?: metalog_propose(b->host.meta, &cmd, cmd.time_ms, NULL, sentence);
 	if (r != -EINPROGRESS)
@@ -668,7 +661,7 @@ int broker_start(struct broker *b, const struct broker_options *options, struct 
 					.store = store,
 					.cluster = cluster,
 					.report = *report },
-			      .started_ms = broker_now_ms() };
+			      .started_ms = clock_read_ms(CLOCK_REALTIME) };
 	cluster_part_events(&events);
 	tiering_part_events(&events);
 	list_init(&b->notes);

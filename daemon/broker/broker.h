@@ -143,8 +143,6 @@ MUST_CHECK int broker_topic_create_with(struct broker *b, const char *name,
 /* Removes a topic that has left the metadata without being deleted, and keeps its files. */
 void broker_topic_set_aside(struct broker *b, struct be_topic *t);
 
-int64_t broker_now_ms(void); /* CLOCK_REALTIME */
-
 /* key_guard.c */
 /* Handles STORE_KEYS_READY. Accepts NULL. */
 void key_guard_on_index(struct broker *b, const struct plog *log);

@@ -63,12 +63,9 @@ static int check_cluster(struct control *c, enum acl_op op)
 /* Parses a non-negative integer, saturating at INT64_MAX. Returns -EINVAL for anything else. */
 static int64_t number(const char *word)
 {
-	size_t len = strlen(word);
+	uint64_t v = INT64_MAX;
 
-	if (!len || strspn(word, "0123456789") != len)
-		return -EINVAL;
-	errno = 0;
-	return strtoll(word, NULL, 10);
+	return word_parse_uint(word_of(word), INT64_MAX, &v) == -EINVAL ? -EINVAL : (int64_t)v;
 }
 
 static int find_partition(struct control *c, const char *topic, const char *word,

@@ -15,11 +15,11 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/log.h"
 #include "lib/base/sort.h"
 
 #include <stdlib.h>
-#include <time.h>
 
 #define HEARTBEAT_MAX_MS 300
 /* A link is broken after this many heartbeat intervals of silence. */
@@ -105,15 +105,6 @@ static void log_route(struct cluster *c, struct peer *p)
 	p->is_relayed = is_relayed;
 }
 
-/* The uncorrected clock. Otherwise one wrong clock could come back as a second vote. */
-static int64_t wall_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return MAX(ts.tv_sec * 1000LL + ts.tv_nsec / 1000000, 0LL);
-}
-
 static void take_clock(const struct cluster *c, struct peer *p, int64_t skew_ms)
 {
 	bool is_back = p->has_clock && p->skew_ms - skew_ms > CLOCK_STEP_MS;
@@ -162,7 +153,8 @@ static void send_heartbeats(struct cluster *c, bool has_changed)
 	for (unsigned i = 0; i < c->peer_cnt; i++)
 		if (c->peers[i].link != WIRE_LINK_NONE)
 			wire_put_link(&links, c->peers[i].node, c->peers[i].link);
-	wire_put_clock(&links, wall_ms());
+	/* The uncorrected clock. Otherwise one wrong clock could come back as a second vote. */
+	wire_put_clock(&links, MAX(clock_read_ms(CLOCK_REALTIME), 0));
 	for (unsigned i = 0; i < c->peer_cnt && !buf_err(&links); i++) {
 		struct peer *p = &c->peers[i];
 

@@ -2,6 +2,7 @@
 #include "lib/base/duration.h"
 
 #include "daemon/config/version.h"
+#include "lib/base/word_parse.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -52,14 +53,9 @@ void parse_fail_option(struct parse *p, int answer, char **argv)
 
 bool parse_u32(const char *text, uint32_t min, uint32_t max, uint32_t *ret)
 {
-	char *end;
-	unsigned long v;
+	uint64_t v;
 
-	if (*text < '0' || *text > '9')
-		return false;
-	errno = 0;
-	v = strtoul(text, &end, 10);
-	if (errno || *end || v < min || v > max)
+	if (word_parse_uint(word_of(text), max, &v) || v < min)
 		return false;
 	*ret = (uint32_t)v;
 	return true;

@@ -1,19 +1,16 @@
 #include "daemon/core/host.h"
 
+#include "lib/base/clock.h"
 #include "lib/record/base64.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 int64_t host_mono_us(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
+	return clock_read_us(CLOCK_MONOTONIC);
 }
 
 void host_cluster_id_text(const struct host *host, char ret[CLUSTER_ID_TEXT_LEN + 1])

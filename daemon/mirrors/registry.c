@@ -3,6 +3,7 @@
 #include "daemon/mirrors/run.h"
 #include "lib/base/name.h"
 #include "lib/base/sort.h"
+#include "lib/base/word_parse.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -162,14 +163,9 @@ static uint32_t number_of(const struct json_tree *t, uint32_t at)
 	const struct json_node *n = &t->nodes[at];
 	uint64_t value = 0;
 
-	if (n->type != JSON_NUMBER || n->len > 10)
-		return 0;
-	for (uint32_t i = 0; i < n->len; i++) {
-		if (n->text[i] < '0' || n->text[i] > '9')
-			return 0;
-		value = value * 10 + (uint64_t)(n->text[i] - '0');
-	}
-	return value <= INT32_MAX ? (uint32_t)value : 0;
+	if (n->type == JSON_NUMBER)
+		word_parse_uint((struct word){ n->text, n->len }, INT32_MAX, &value);
+	return (uint32_t)value;
 }
 
 /* The text is NULL unless the field is a string. */

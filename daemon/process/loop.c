@@ -33,6 +33,7 @@
 #include "programs/client/cgroup.h"
 #include "programs/offline/standalone.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/log.h"
 
 #include <errno.h>
@@ -192,7 +193,7 @@ static int open_store(struct server *s, const struct broker_options *o,
 	r = *o->listen ? standalone_check_growth(s->disk, s->data, o->log_level) : 0;
 	if (r)
 		return r;
-	r = store_open(s->disk, &config, broker_now_ms(), &s->store, report);
+	r = store_open(s->disk, &config, clock_read_ms(CLOCK_REALTIME), &s->store, report);
 	if (r)
 		LOG_AT(LOG_ERROR, s->data, r, "%s",
 		       *report->sentence ? report->sentence : "the data directory cannot be used");

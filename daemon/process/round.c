@@ -9,10 +9,9 @@
 #include "fusefs/forward/remote.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/socket/service.h"
+#include "lib/base/clock.h"
 #include "lib/base/log.h"
 #include "programs/bucket/client/client.h"
-
-#include <time.h>
 
 /* If other brokers do not respond for this long, they see a restart as they would see a crash. */
 #define HAND_OVER_MS 500
@@ -23,21 +22,13 @@
 /* Reading the CPU time takes a system call, so a round may start from a reading of this age. */
 #define CPU_AGE_US 1000
 
-static int64_t thread_cpu_us(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
-	return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
-}
-
 static void begin_timing(struct round *r)
 {
 	r->began = r->step_began = stopwatch_ticks();
 	r->longest = 0;
 	if (r->burst_us &&
 	    r->began - r->cpu_ticks > CPU_AGE_US * r->broker->host.parts->clock.per_us) {
-		r->cpu_us = thread_cpu_us();
+		r->cpu_us = clock_read_us(CLOCK_THREAD_CPUTIME_ID);
 		r->cpu_ticks = r->began;
 	}
 }
@@ -48,7 +39,7 @@ static void count_cpu(struct round *r, int64_t elapsed_us)
 
 	if (!r->burst_us || elapsed_us <= *max_us)
 		return;
-	used_us = thread_cpu_us() - r->cpu_us;
+	used_us = clock_read_us(CLOCK_THREAD_CPUTIME_ID) - r->cpu_us;
 	*max_us = MAX(*max_us, MIN(used_us, elapsed_us));
 }
 

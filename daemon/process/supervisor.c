@@ -4,6 +4,7 @@
 #include "daemon/process/gateway_process.h"
 #include "daemon/process/notify.h"
 #include "fusefs/restart/relay.h"
+#include "lib/base/clock.h"
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
 #include "lib/io/beside.h"
@@ -24,7 +25,6 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 /* Passes the descriptors of the shared memory, the mount and the listening socket to a new binary.
@@ -78,10 +78,7 @@ struct supervisor {
 
 static int64_t now_ms(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000LL + ts.tv_nsec / 1000000;
+	return clock_read_ms(CLOCK_MONOTONIC);
 }
 
 void supervisor_ready(const struct broker_options *o, int device, int listener)

@@ -1,8 +1,11 @@
-/* The first steps of parsing a text: prefixes, whitespace and the byte-order mark. */
+/* The first steps of parsing a text: prefixes, whitespace, the byte-order mark and numbers. */
 #ifndef TOPICFS_BASE_WORD_PARSE_H
 #define TOPICFS_BASE_WORD_PARSE_H
 
 #include "lib/base/word.h"
+
+#include <errno.h>
+#include <stdint.h>
 
 /* Some editors write this at the start of a UTF-8 file. */
 #define WORD_BOM "\xef\xbb\xbf"
@@ -39,6 +42,30 @@ static inline struct word word_trim(struct word w, const char *chars)
 	while (w.len && w.text[w.len - 1] && strchr(chars, w.text[w.len - 1]))
 		w.len--;
 	return w;
+}
+
+/* Parses decimal digits. Fails with -EINVAL for other text, and with -ERANGE above `max`. */
+static inline int word_parse_uint(struct word w, uint64_t max, uint64_t *ret)
+{
+	bool is_large = false;
+	uint64_t v = 0;
+
+	for (size_t i = 0; i < w.len; i++) {
+		if (w.text[i] < '0' || w.text[i] > '9')
+			return -EINVAL;
+		is_large |= __builtin_mul_overflow(v, 10, &v) ||
+			    __builtin_add_overflow(v, w.text[i] - '0', &v);
+	}
+	if (!w.len || is_large || v > max)
+		return w.len ? -ERANGE : -EINVAL;
+	*ret = v;
+	return 0;
+}
+
+/* The same, but a leading zero is invalid, so that each number has one spelling. */
+static inline int word_parse_canonical(struct word w, uint64_t max, uint64_t *ret)
+{
+	return w.len > 1 && *w.text == '0' ? -EINVAL : word_parse_uint(w, max, ret);
 }
 
 #endif

@@ -1,5 +1,6 @@
 #include "programs/kafka/loop.h"
 
+#include "lib/base/clock.h"
 #include "lib/quota/memory.h"
 #include "programs/kafka/limits.h"
 
@@ -7,7 +8,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
-#include <time.h>
 #include <unistd.h>
 
 #define EVENTS_MAX 64
@@ -149,10 +149,8 @@ static void *run(void *arg)
 
 	while (!l->is_stopped) {
 		int cnt = epoll_wait(l->epoll_fd, events, EVENTS_MAX, timeout_ms(l));
-		struct timespec now;
 
-		clock_gettime(CLOCK_MONOTONIC, &now);
-		l->now_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+		l->now_ms = clock_read_ms(CLOCK_MONOTONIC);
 		for (int i = 0; i < cnt; i++) {
 			struct watch *w = events[i].data.ptr;
 

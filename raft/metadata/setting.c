@@ -27,20 +27,12 @@ static int shown(size_t len)
 /* Strict: an optional minus and digits, nothing else. */
 static bool parse_num(const char *text, size_t len, int64_t *ret)
 {
-	bool negative = len && *text == '-';
-	uint64_t v = 0, limit = (uint64_t)INT64_MAX + negative;
+	struct word digits = { text, len };
+	bool negative = word_take_prefix(&digits, "-");
+	uint64_t v;
 
-	if (negative)
-		text++, len--;
-	if (!len)
+	if (word_parse_uint(digits, (uint64_t)INT64_MAX + negative, &v))
 		return false;
-	for (size_t i = 0; i < len; i++) {
-		uint64_t digit = (uint64_t)(text[i] - '0');
-
-		if (text[i] < '0' || text[i] > '9' || v > (limit - digit) / 10)
-			return false;
-		v = v * 10 + digit;
-	}
 	*ret = negative ? (int64_t)(0 - v) : (int64_t)v;
 	return true;
 }

@@ -17,28 +17,28 @@
 #define DELAY_MAX_MS INT64_C(3155760000000)
 
 /* The index of the word in a list of cnt names, or cnt. */
-static unsigned find_name(const struct slice *word, const char *const *names, unsigned cnt)
+static unsigned find_name(const struct word *word, const char *const *names, unsigned cnt)
 {
 	unsigned i = 0;
 
-	while (i < cnt && !word_is((struct word){ word->p, word->len }, names[i]))
+	while (i < cnt && !word_is(*word, names[i]))
 		i++;
 	return i;
 }
 
 /* Collects the NAME=VALUE words of a line. The value of "reason" is the rest of the line. */
-static int take_options(struct slice *line, unsigned number, const char *const *names, unsigned cnt,
-			const char *form, struct slice *ret_values, char *ret_sentence)
+static int take_options(struct word *line, unsigned number, const char *const *names, unsigned cnt,
+			const char *form, struct word *ret_values, char *ret_sentence)
 {
-	for (struct slice word, value; (word = take_word(line)).len;) {
+	for (struct word word, value; (word = take_word(line)).len;) {
 		unsigned i = 0;
 
 		while (i < cnt && !is_word(&word, names[i], &value))
 			i++;
 		if (i == cnt)
 			return refuse(ret_sentence, number, "unexpected \"%.*s\"; expected %s",
-				      shown(&word), word.p, form);
-		if (ret_values[i].p)
+				      shown(&word), word.text, form);
+		if (ret_values[i].text)
 			return refuse(ret_sentence, number, "%s= is given twice", names[i]);
 		if (!strcmp(names[i], "reason")) {
 			value.len += line->len;
@@ -50,17 +50,19 @@ static int take_options(struct slice *line, unsigned number, const char *const *
 }
 
 /* Leaves *ret unchanged if the option is not given. */
-static int parse_option(const struct slice *value, unsigned number, const char *name, int64_t min,
+static int parse_option(const struct word *value, unsigned number, const char *name, int64_t min,
 			int64_t max, int64_t *ret, char *ret_sentence)
 {
 	bool is_ms = strstr(name, ".ms");
 	uint64_t v = 0;
 
-	if (!value->p)
+	if (!value->text)
 		return 0;
-	if ((is_ms ? parse_ms : parse_num)(value, (uint64_t)max, &v) || (int64_t)v < min)
+	if ((is_ms ? parse_ms(value, (uint64_t)max, &v)
+		   : word_parse_canonical(*value, (uint64_t)max, &v)) ||
+	    (int64_t)v < min)
 		return refuse(ret_sentence, number, "%s takes %lld to %lld, not \"%.*s\"%s", name,
-			      (long long)min, (long long)max, shown(value), value->p,
+			      (long long)min, (long long)max, shown(value), value->text,
 			      is_ms ? "; units work too, as in 10m" : "");
 	*ret = (int64_t)v;
 	return 0;
@@ -68,75 +70,75 @@ static int parse_option(const struct slice *value, unsigned number, const char *
 
 /* ---- ack ---- */
 
-static int take_range(struct slice *line, unsigned number, struct ack_line *a, char *ret_sentence)
+static int take_range(struct word *line, unsigned number, struct ack_line *a, char *ret_sentence)
 {
-	struct slice word = take_word(line), first = word, last = { 0 };
-	const char *dots = memmem(word.p, word.len, "..", 2);
+	struct word word = take_word(line), first = word, last = { 0 };
+	const char *dots = memmem(word.text, word.len, "..", 2);
 	uint64_t from = 0, to = 0;
 
 	if (dots) {
-		first.len = (size_t)(dots - word.p);
-		last = (struct slice){ dots + 2, word.len - first.len - 2 };
+		first.len = (size_t)(dots - word.text);
+		last = (struct word){ dots + 2, word.len - first.len - 2 };
 	}
-	if (parse_num(&first, INT64_MAX - 1, &from) || (dots && parse_num(&last, INT64_MAX, &to)))
+	if (word_parse_canonical(first, INT64_MAX - 1, &from) ||
+	    (dots && word_parse_canonical(last, INT64_MAX, &to)))
 		return refuse_word(ret_sentence, number, &word, "OFFSET", ACK_FORM);
 	if (dots && to <= from)
 		return refuse(ret_sentence, number,
 			      "the range %.*s is empty, because it excludes its end", shown(&word),
-			      word.p);
+			      word.text);
 	a->from = (int64_t)from;
 	a->to = (int64_t)(dots ? to : from + 1);
 	return 0;
 }
 
-static int take_records(struct slice *line, unsigned number, struct ack_line *a, char *ret_sentence)
+static int take_records(struct word *line, unsigned number, struct ack_line *a, char *ret_sentence)
 {
 	int r = take_topic(line, number, ACK_FORM, a->topic, ret_sentence);
-	struct slice word = take_word(line);
+	struct word word = take_word(line);
 
 	if (!r)
 		r = parse_partition(&word, number, ACK_FORM, &a->partition, ret_sentence);
 	return r ? r : take_range(line, number, a, ret_sentence);
 }
 
-static int parse_token(const struct slice *value, unsigned number, uint64_t *ret,
-		       char *ret_sentence)
+static int parse_token(const struct word *value, unsigned number, uint64_t *ret, char *ret_sentence)
 {
 	static const char digits[] = "0123456789abcdef";
 	uint64_t token = 0;
 	size_t i = 0;
 
-	for (const char *d; i < value->len && (d = strchr(digits, value->p[i])); i++)
+	for (const char *d; i < value->len && (d = strchr(digits, value->text[i])); i++)
 		token = token << 4 | (uint64_t)(d - digits);
 	if (i != TOKEN_LEN || value->len != TOKEN_LEN || !token)
 		return refuse(ret_sentence, number,
 			      "lease takes a token of 16 hexadecimal digits, not \"%.*s\"",
-			      shown(value), value->p);
+			      shown(value), value->text);
 	*ret = token;
 	return 0;
 }
 
-static int take_ack_options(struct slice *line, unsigned number, struct ack_line *a,
+static int take_ack_options(struct word *line, unsigned number, struct ack_line *a,
 			    char *ret_sentence)
 {
 	enum { LEASE, HOLDER, DELAY, REASON, CNT };
 	static const char *const names[CNT] = { "lease", "holder", "delay.ms", "reason" };
-	struct slice v[CNT] = { 0 };
+	struct word v[CNT] = { 0 };
 	bool renews = a->verb == ACK_RENEW;
 	int r = take_options(line, number, names, CNT, ACK_FORM, v, ret_sentence);
 
 	if (r)
 		return r;
-	if (v[LEASE].p && v[HOLDER].p)
+	if (v[LEASE].text && v[HOLDER].text)
 		return refuse(ret_sentence, number, "lease= cannot be combined with holder=");
-	if (v[DELAY].p && !renews && a->verb != ACK_RELEASE)
+	if (v[DELAY].text && !renews && a->verb != ACK_RELEASE)
 		return refuse(ret_sentence, number, "delay.ms= applies only to release and renew");
-	if (v[REASON].p && a->verb != ACK_REJECT && a->verb != ACK_RELEASE)
+	if (v[REASON].text && a->verb != ACK_REJECT && a->verb != ACK_RELEASE)
 		return refuse(ret_sentence, number, "reason= applies only to release and reject");
-	a->reason = (struct word){ v[REASON].p, v[REASON].len };
-	if (v[LEASE].p)
+	a->reason = v[REASON];
+	if (v[LEASE].text)
 		r = parse_token(&v[LEASE], number, &a->token, ret_sentence);
-	if (v[HOLDER].p)
+	if (v[HOLDER].text)
 		r = parse_name(&v[HOLDER], number, "holder", a->holder, ret_sentence);
 	return r ? r
 		 : parse_option(&v[DELAY], number, "delay.ms", renews,
@@ -147,7 +149,7 @@ int ack_line_next(struct request_lines *l, struct ack_line *ret, char *ret_sente
 {
 	static const char *const verbs[] = { "accept", "release", "renew", "reject", "return" };
 	struct ack_line a = { .delay_ms = -1 };
-	struct slice line, word, rest, value;
+	struct word line, word, rest, value;
 	unsigned verb;
 	int r = take_line(l, &line, ret_sentence);
 
@@ -176,20 +178,20 @@ int ack_line_next(struct request_lines *l, struct ack_line *ret, char *ret_sente
 
 /* ---- receive ---- */
 
-static int parse_partitions(struct slice list, unsigned number, struct receive_request *r,
+static int parse_partitions(struct word list, unsigned number, struct receive_request *r,
 			    char *ret_sentence)
 {
 	uint8_t bits[PARTITION_CNT_MAX / 8] = { 0 };
 
-	for (const char *comma = list.p; comma;) {
-		struct slice item = list;
+	for (const char *comma = list.text; comma;) {
+		struct word item = list;
 		uint32_t n = 0;
 		int err;
 
-		comma = memchr(list.p, ',', list.len);
+		comma = memchr(list.text, ',', list.len);
 		if (comma) {
-			item.len = (size_t)(comma - list.p);
-			list = (struct slice){ comma + 1, list.len - item.len - 1 };
+			item.len = (size_t)(comma - list.text);
+			list = (struct word){ comma + 1, list.len - item.len - 1 };
 		}
 		err = parse_partition(&item, number, RECEIVE_FORM, &n, ret_sentence);
 		if (err)
@@ -204,18 +206,18 @@ static int parse_partitions(struct slice list, unsigned number, struct receive_r
 	return 0;
 }
 
-static int parse_receive(struct slice line, unsigned number, struct receive_request *r,
+static int parse_receive(struct word line, unsigned number, struct receive_request *r,
 			 char *ret_sentence)
 {
 	enum { TOPIC, PARTITIONS, RECORDS, BYTES, LEASE, HOLDER, FORMAT, CNT };
 	static const char *const names[CNT] = { "topic",    "partitions", "records", "bytes",
 						"lease.ms", "holder",	  "format" };
 	static const char *const formats[] = { "json", "jsonl", "batch" };
-	struct slice v[CNT] = { 0 };
+	struct word v[CNT] = { 0 };
 	unsigned format = RECEIVE_JSON;
 	int err = take_options(&line, number, names, CNT, RECEIVE_FORM, v, ret_sentence);
 
-	if (!err && !v[TOPIC].p)
+	if (!err && !v[TOPIC].text)
 		return refuse(ret_sentence, number, "topic= is missing; expected " RECEIVE_FORM);
 	if (!err)
 		err = take_topic(&v[TOPIC], number, RECEIVE_FORM, r->topic, ret_sentence);
@@ -228,18 +230,18 @@ static int parse_receive(struct slice line, unsigned number, struct receive_requ
 	if (!err)
 		err = parse_option(&v[LEASE], number, "lease.ms", 1, INT32_MAX, &r->lease_ms,
 				   ret_sentence);
-	if (!err && v[HOLDER].p)
+	if (!err && v[HOLDER].text)
 		err = parse_name(&v[HOLDER], number, "holder", r->holder, ret_sentence);
-	if (v[FORMAT].p)
+	if (v[FORMAT].text)
 		format = find_name(&v[FORMAT], formats, ARRAY_CNT(formats));
 	if (!err && format == ARRAY_CNT(formats))
 		err = refuse(ret_sentence, number,
 			     "format takes json, jsonl or batch, not \"%.*s\"", shown(&v[FORMAT]),
-			     v[FORMAT].p);
+			     v[FORMAT].text);
 	if (err)
 		return err;
 	r->format = (enum receive_format)format;
-	return v[PARTITIONS].p ? parse_partitions(v[PARTITIONS], number, r, ret_sentence) : 0;
+	return v[PARTITIONS].text ? parse_partitions(v[PARTITIONS], number, r, ret_sentence) : 0;
 }
 
 int receive_request_parse(const char *text, size_t len, struct receive_request *ret,
@@ -247,7 +249,7 @@ int receive_request_parse(const char *text, size_t len, struct receive_request *
 {
 	struct receive_request request = { .records = 1 };
 	struct request_lines lines;
-	struct slice line, more;
+	struct word line, more;
 	unsigned number;
 	int r;
 

@@ -17,14 +17,14 @@
 #define REJECT_FORM "TOPIC PARTITION OFFSET [REASON]"
 
 /* What stands behind the words: behind one blank, byte for byte; nothing but blanks is nothing. */
-static struct slice take_rest(struct slice *line)
+static struct word take_rest(struct word *line)
 {
-	struct slice rest = *line;
+	struct word rest = *line;
 
 	skip_blanks(line);
 	if (!line->len)
-		return (struct slice){ .p = line->p };
-	return (struct slice){ .p = rest.p + 1, .len = rest.len - 1 };
+		return (struct word){ .text = line->text };
+	return (struct word){ .text = rest.text + 1, .len = rest.len - 1 };
 }
 
 void request_lines_init(struct request_lines *l, const char *text, size_t len)
@@ -34,24 +34,24 @@ void request_lines_init(struct request_lines *l, const char *text, size_t len)
 
 /* ---- Lines of positions ---- */
 
-static int take_offset(struct slice *line, unsigned number, const char *form, int64_t *ret,
+static int take_offset(struct word *line, unsigned number, const char *form, int64_t *ret,
 		       char *ret_sentence)
 {
-	struct slice word = take_word(line);
+	struct word word = take_word(line);
 	uint64_t v = 0;
 
-	if (parse_num(&word, INT64_MAX, &v))
+	if (word_parse_canonical(word, INT64_MAX, &v))
 		return refuse_word(ret_sentence, number, &word, "OFFSET", form);
 	*ret = (int64_t)v;
 	return 0;
 }
 
 /* TOPIC PARTITION OFFSET */
-static int take_place(struct slice *line, unsigned number, const char *form,
+static int take_place(struct word *line, unsigned number, const char *form,
 		      char ret_topic[TOPIC_NAME_MAX + 1], uint32_t *ret_partition,
 		      int64_t *ret_offset, char *ret_sentence)
 {
-	struct slice word;
+	struct word word;
 	int r = take_topic(line, number, form, ret_topic, ret_sentence);
 
 	if (r)
@@ -61,30 +61,30 @@ static int take_place(struct slice *line, unsigned number, const char *form,
 	return r ? r : take_offset(line, number, form, ret_offset, ret_sentence);
 }
 
-static int take_metadata(struct slice *line, unsigned number, struct commit_line *ret,
+static int take_metadata(struct word *line, unsigned number, struct commit_line *ret,
 			 char *ret_sentence)
 {
-	struct slice rest = take_rest(line);
+	struct word rest = take_rest(line);
 
 	if (rest.len > OFFSET_METADATA_MAX)
 		return refuse(ret_sentence, number, "METADATA is %zu bytes long; the maximum is %u",
 			      rest.len, OFFSET_METADATA_MAX);
-	ret->metadata = rest.p;
+	ret->metadata = rest.text;
 	ret->metadata_len = rest.len;
 	return 0;
 }
 
 /* member=NAME and generation=N, in any order, both or none. */
-static int take_fence(struct slice *line, unsigned number, struct commit_line *ret,
+static int take_fence(struct word *line, unsigned number, struct commit_line *ret,
 		      char *ret_sentence)
 {
 	bool has_member = false, has_generation = false;
 
 	for (;;) {
-		struct slice before = *line, word = take_word(line), value;
+		struct word before = *line, word = take_word(line), value;
 		int r = 0;
 
-		if (!memchr(word.p, '=', word.len)) {
+		if (!memchr(word.text, '=', word.len)) {
 			*line = before;
 			break;
 		}
@@ -92,15 +92,15 @@ static int take_fence(struct slice *line, unsigned number, struct commit_line *r
 			r = parse_name(&value, number, "member", ret->member, ret_sentence);
 			has_member = true;
 		} else if (!has_generation && is_word(&word, "generation", &value)) {
-			if (parse_num(&value, UINT64_MAX, &ret->generation))
+			if (word_parse_canonical(value, UINT64_MAX, &ret->generation))
 				r = refuse(ret_sentence, number,
 					   "generation takes a number, not \"%.*s\"", shown(&value),
-					   value.p);
+					   value.text);
 			has_generation = true;
 		} else {
 			r = refuse(ret_sentence, number,
 				   "unexpected \"%.*s\"; expected " COMMIT_FORM, shown(&word),
-				   word.p);
+				   word.text);
 		}
 		if (r)
 			return r;
@@ -113,10 +113,10 @@ static int take_fence(struct slice *line, unsigned number, struct commit_line *r
 }
 
 /* Takes "TOPIC PARTITION -" if that is the whole line. */
-static bool take_uncommitted(struct slice line, struct commit_line *ret)
+static bool take_uncommitted(struct word line, struct commit_line *ret)
 {
 	char ignored[REQUEST_SENTENCE_LEN];
-	struct slice word;
+	struct word word;
 
 	if (take_topic(&line, 0, COMMIT_FORM, ret->topic, ignored))
 		return false;
@@ -124,20 +124,20 @@ static bool take_uncommitted(struct slice line, struct commit_line *ret)
 	if (parse_partition(&word, 0, COMMIT_FORM, &ret->partition, ignored))
 		return false;
 	word = take_word(&line);
-	return word.len == 1 && *word.p == '-' && !take_word(&line).len;
+	return word.len == 1 && *word.text == '-' && !take_word(&line).len;
 }
 
 int commit_line_next(struct request_lines *l, struct commit_line *ret, char *ret_sentence)
 {
 	struct commit_line c = { 0 };
-	struct slice line;
+	struct word line;
 	int r = take_line(l, &line, ret_sentence);
 
 	if (r <= 0)
 		return r;
 	if (take_uncommitted(line, &c)) {
 		c.offset = -1;
-		c.metadata = line.p;
+		c.metadata = line.text;
 		*ret = c;
 		return 1;
 	}
@@ -157,7 +157,7 @@ int offset_line_parse(const char *text, size_t len, struct commit_line *ret, cha
 {
 	struct commit_line c = { 0 };
 	struct request_lines lines;
-	struct slice line, more;
+	struct word line, more;
 	int r;
 
 	request_lines_init(&lines, text, len);
@@ -179,21 +179,22 @@ int offset_line_parse(const char *text, size_t len, struct commit_line *ret, cha
 }
 
 /* Date and time may stand with a blank between them: they are one word, then. */
-static struct slice take_position(struct slice *line)
+static struct word take_position(struct word *line)
 {
-	struct slice word = take_word(line), after = *line, time = take_word(&after);
+	struct word word = take_word(line), after = *line, time = take_word(&after);
 
-	if (word.len != strlen("2026-02-02") || word.p[4] != '-' || word.p[7] != '-' ||
-	    !memchr(time.p, ':', time.len))
+	if (word.len != strlen("2026-02-02") || word.text[4] != '-' || word.text[7] != '-' ||
+	    !memchr(time.text, ':', time.len))
 		return word;
 	*line = after;
-	return (struct slice){ .p = word.p, .len = (size_t)(time.p + time.len - word.p) };
+	return (struct word){ .text = word.text,
+			      .len = (size_t)(time.text + time.len - word.text) };
 }
 
 int seek_line_next(struct request_lines *l, struct seek_line *ret, char *ret_sentence)
 {
 	struct seek_line s = { 0 };
-	struct slice line, first, second, third;
+	struct word line, first, second, third;
 	int r = take_line(l, &line, ret_sentence);
 
 	if (r <= 0)
@@ -208,13 +209,13 @@ int seek_line_next(struct request_lines *l, struct seek_line *ret, char *ret_sen
 		return refuse_word(ret_sentence, l->line, &first, "POSITION", SEEK_FORM);
 	if (third.len)
 		return refuse(ret_sentence, l->line, "extra argument \"%.*s\"; expected " SEEK_FORM,
-			      shown(&third), third.p);
+			      shown(&third), third.text);
 	s.has_partition = second.len > 0;
 	if (s.has_partition)
 		r = parse_partition(&first, l->line, SEEK_FORM, &s.partition, ret_sentence);
 	if (r)
 		return r;
-	s.position = s.has_partition ? second.p : first.p;
+	s.position = s.has_partition ? second.text : first.text;
 	s.position_len = s.has_partition ? second.len : first.len;
 	*ret = s;
 	return 1;
@@ -230,7 +231,7 @@ int seek_refuse(const struct request_lines *l, const struct seek_line *s, const 
 int reject_line_next(struct request_lines *l, struct reject_line *ret, char *ret_sentence)
 {
 	struct reject_line c = { 0 };
-	struct slice line = { 0 }, rest;
+	struct word line = { 0 }, rest;
 	int r = take_line(l, &line, ret_sentence);
 
 	if (r <= 0)
@@ -239,7 +240,7 @@ int reject_line_next(struct request_lines *l, struct reject_line *ret, char *ret
 	if (r)
 		return r;
 	rest = take_rest(&line);
-	c.reason = rest.p;
+	c.reason = rest.text;
 	c.reason_len = rest.len;
 	*ret = c;
 	return 1;
@@ -280,18 +281,19 @@ static const char *const strategies[] = { "range", "roundrobin", "sticky", "coop
 /* The values of a request's words; p is NULL where one is not given. */
 struct join_words {
 	unsigned line;
-	struct slice values[JOIN_WORD_CNT];
+	struct word values[JOIN_WORD_CNT];
 };
 
-static int refuse_join_word(const struct slice *word, unsigned line, char *ret_sentence)
+static int refuse_join_word(const struct word *word, unsigned line, char *ret_sentence)
 {
 	char name[NAME_NEAREST_MAX + 1];
-	const char *equals = memchr(word->p, '=', word->len), *nearest;
+	const char *equals = memchr(word->text, '=', word->len), *nearest;
 
 	if (!equals)
 		return refuse(ret_sentence, line, "\"%.*s\" is not NAME=VALUE", shown(word),
-			      word->p);
-	snprintf(name, sizeof(name), "%.*s", (int)MIN(equals - word->p, NAME_NEAREST_MAX), word->p);
+			      word->text);
+	snprintf(name, sizeof(name), "%.*s", (int)MIN(equals - word->text, NAME_NEAREST_MAX),
+		 word->text);
 	nearest = name_nearest(name, join_names, JOIN_WORD_CNT);
 	if (nearest)
 		return refuse(ret_sentence, line, "\"%.64s\" is unknown (did you mean \"%s\"?)",
@@ -299,10 +301,10 @@ static int refuse_join_word(const struct slice *word, unsigned line, char *ret_s
 	return refuse(ret_sentence, line, "\"%.64s\" is unknown", name);
 }
 
-static int take_join_words(struct slice *line, struct join_words *w, char *ret_sentence)
+static int take_join_words(struct word *line, struct join_words *w, char *ret_sentence)
 {
 	for (;;) {
-		struct slice word = take_word(line), value;
+		struct word word = take_word(line), value;
 		unsigned i = 0;
 
 		if (!word.len)
@@ -311,7 +313,7 @@ static int take_join_words(struct slice *line, struct join_words *w, char *ret_s
 			i++;
 		if (i == JOIN_WORD_CNT)
 			return refuse_join_word(&word, w->line, ret_sentence);
-		if (w->values[i].p)
+		if (w->values[i].text)
 			return refuse(ret_sentence, w->line, "%s= is given twice", join_names[i]);
 		w->values[i] = value;
 	}
@@ -320,25 +322,25 @@ static int take_join_words(struct slice *line, struct join_words *w, char *ret_s
 /* The items of topics=: legal names, at most GROUP_TOPIC_MAX of them. */
 static int check_topics(const struct join_words *w, char *ret_sentence)
 {
-	struct slice list = w->values[JOIN_TOPICS];
+	struct word list = w->values[JOIN_TOPICS];
 	unsigned cnt = 0;
 
 	for (;;) {
-		const char *comma = memchr(list.p, ',', list.len);
-		struct slice item = { .p = list.p,
-				      .len = comma ? (size_t)(comma - list.p) : list.len };
+		const char *comma = memchr(list.text, ',', list.len);
+		struct word item = { .text = list.text,
+				     .len = comma ? (size_t)(comma - list.text) : list.len };
 
-		if (topic_name_check_len(item.p, item.len))
+		if (topic_name_check_len(item.text, item.len))
 			return refuse(
 				ret_sentence, w->line,
 				"topics takes a comma-separated list of topic names, not \"%.*s\"",
-				shown(&item), item.p);
+				shown(&item), item.text);
 		if (++cnt > GROUP_TOPIC_MAX)
 			return refuse(ret_sentence, w->line, "topics takes %u names at most",
 				      GROUP_TOPIC_MAX);
 		if (!comma)
 			return 0;
-		list.p += item.len + 1;
+		list.text += item.len + 1;
 		list.len -= item.len + 1;
 	}
 }
@@ -349,14 +351,14 @@ static int check_names(const struct join_words *w, char *ret_sentence)
 	char name[GROUP_NAME_MAX + 1];
 
 	for (unsigned i = 0; i < ARRAY_CNT(names); i++) {
-		const struct slice *value = &w->values[names[i]];
-		int r = value->p ? parse_name(value, w->line, join_names[names[i]], name,
-					      ret_sentence)
-				 : 0;
+		const struct word *value = &w->values[names[i]];
+		int r = value->text ? parse_name(value, w->line, join_names[names[i]], name,
+						 ret_sentence)
+				    : 0;
 
 		if (r)
 			return r;
-		if (value->p && names[i] == JOIN_MEMBER && !strcmp(name, "self"))
+		if (value->text && names[i] == JOIN_MEMBER && !strcmp(name, "self"))
 			return refuse(ret_sentence, w->line,
 				      "the member name \"self\" is reserved for members/self");
 	}
@@ -365,13 +367,13 @@ static int check_names(const struct join_words *w, char *ret_sentence)
 
 static int parse_strategy(const struct join_words *w, int *ret, char *ret_sentence)
 {
-	const struct slice *value = &w->values[JOIN_STRATEGY];
+	const struct word *value = &w->values[JOIN_STRATEGY];
 
-	if (!value->p)
+	if (!value->text)
 		return 0;
 	for (unsigned i = 0; i < ARRAY_CNT(strategies); i++) {
 		if (strlen(strategies[i]) != value->len ||
-		    memcmp(strategies[i], value->p, value->len))
+		    memcmp(strategies[i], value->text, value->len))
 			continue;
 		*ret = (int)i;
 		return 0;
@@ -379,21 +381,21 @@ static int parse_strategy(const struct join_words *w, int *ret, char *ret_senten
 	return refuse(ret_sentence, w->line,
 		      "strategy takes range | roundrobin | sticky | cooperative-sticky, not "
 		      "\"%.*s\"",
-		      shown(value), value->p);
+		      shown(value), value->text);
 }
 
 static int parse_timeout(const struct join_words *w, enum join_word word, int64_t *ret,
 			 char *ret_sentence)
 {
-	const struct slice *value = &w->values[word];
+	const struct word *value = &w->values[word];
 	uint64_t v = 0;
 
-	if (!value->p)
+	if (!value->text)
 		return 0;
 	if (parse_ms(value, INT32_MAX, &v) || v < GROUP_TIMEOUT_MIN_MS)
 		return refuse(ret_sentence, w->line, "%s takes %d to %d, not \"%.*s\"",
 			      join_names[word], GROUP_TIMEOUT_MIN_MS, INT32_MAX, shown(value),
-			      value->p);
+			      value->text);
 	*ret = (int64_t)v;
 	return 0;
 }
@@ -420,13 +422,13 @@ static uint32_t sort_topics(const char **topics, uint32_t cnt)
 	return kept;
 }
 
-static const char *put_text(char **end, const struct slice *s)
+static const char *put_text(char **end, const struct word *s)
 {
 	char *text = *end;
 
-	if (!s->p)
+	if (!s->text)
 		return NULL;
-	memcpy(text, s->p, s->len);
+	memcpy(text, s->text, s->len);
 	text[s->len] = '\0';
 	*end += s->len + 1;
 	return text;
@@ -435,16 +437,16 @@ static const char *put_text(char **end, const struct slice *s)
 /* Copies what the request keeps into one block: pointers to the topics' names, then texts. */
 static int own_texts(const struct join_words *w, struct join_request *r)
 {
-	const struct slice *list = &w->values[JOIN_TOPICS];
+	const struct word *list = &w->values[JOIN_TOPICS];
 	size_t text_len = 0;
-	uint32_t cnt = list->p ? 1 : 0;
+	uint32_t cnt = list->text ? 1 : 0;
 	const char **topics;
 	char *end, *name;
 
 	for (unsigned i = 0; i < JOIN_WORD_CNT; i++)
 		text_len += w->values[i].len + 1;
 	for (size_t i = 0; i < list->len; i++)
-		cnt += list->p[i] == ',';
+		cnt += list->text[i] == ',';
 	r->owned = malloc(cnt * sizeof(*topics) + text_len);
 	if (!r->owned)
 		return -ENOMEM;
@@ -454,7 +456,7 @@ static int own_texts(const struct join_words *w, struct join_request *r)
 	r->instance = put_text(&end, &w->values[JOIN_INSTANCE]);
 	r->address = put_text(&end, &w->values[JOIN_ADDRESS]);
 	r->pattern = put_text(&end, &w->values[JOIN_PATTERN]);
-	if (!list->p)
+	if (!list->text)
 		return 0;
 	name = (char *)put_text(&end, list);
 	for (uint32_t i = 0; i < cnt; i++) {
@@ -470,25 +472,25 @@ static int own_texts(const struct join_words *w, struct join_request *r)
 /* exclusive=yes is a pattern, too. */
 static int take_exclusive(struct join_words *w, char *ret_sentence)
 {
-	const struct slice *value = &w->values[JOIN_EXCLUSIVE];
+	const struct word *value = &w->values[JOIN_EXCLUSIVE];
 
-	if (!value->p)
+	if (!value->text)
 		return 0;
-	if (value->len != 3 || memcmp(value->p, "yes", 3) != 0)
+	if (value->len != 3 || memcmp(value->text, "yes", 3) != 0)
 		return refuse(ret_sentence, w->line, "exclusive takes yes, not \"%.*s\"",
-			      shown(value), value->p);
-	if (w->values[JOIN_TOPICS].p || w->values[JOIN_PATTERN].p)
+			      shown(value), value->text);
+	if (w->values[JOIN_TOPICS].text || w->values[JOIN_PATTERN].text)
 		return refuse(ret_sentence, w->line,
 			      "exclusive=yes cannot be combined with topics= or pattern=");
 	w->values[JOIN_PATTERN] =
-		(struct slice){ .p = GROUP_EXCLUSIVE, .len = sizeof(GROUP_EXCLUSIVE) - 1 };
+		(struct word){ .text = GROUP_EXCLUSIVE, .len = sizeof(GROUP_EXCLUSIVE) - 1 };
 	return 0;
 }
 
 static int parse_join(struct join_words *w, struct join_request *r, char *ret_sentence)
 {
 	int err = take_exclusive(w, ret_sentence);
-	bool has_topics = w->values[JOIN_TOPICS].p, has_pattern = w->values[JOIN_PATTERN].p;
+	bool has_topics = w->values[JOIN_TOPICS].text, has_pattern = w->values[JOIN_PATTERN].text;
 
 	if (err)
 		return err;
@@ -521,7 +523,7 @@ int join_request_parse(const char *text, size_t len, struct join_request *ret, c
 					.max_poll_interval_ms = -1 };
 	struct join_words words = { 0 };
 	struct request_lines lines;
-	struct slice line = { 0 }, more;
+	struct word line = { 0 }, more;
 	int r;
 
 	request_lines_init(&lines, text, len);

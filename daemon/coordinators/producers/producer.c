@@ -3,6 +3,7 @@
 #include "daemon/coordinators/producers/producer_start.h"
 #include "lib/base/hash.h"
 #include "lib/base/name.h"
+#include "lib/base/word_parse.h"
 #include "lib/record/record.h"
 
 #include <errno.h>
@@ -19,18 +20,12 @@
 /* Accepts only decimal digits without leading zeros, so that each partition has one spelling. */
 static int get_partition(const char *text, const char *end, uint32_t *ret)
 {
-	uint32_t n = 0;
+	uint64_t n;
 
-	if (text == end || (*text == '0' && text + 1 < end))
+	if (word_parse_canonical((struct word){ text, (size_t)(end - text) }, PARTITION_CNT_MAX - 1,
+				 &n))
 		return -ENOENT;
-	for (; text < end; text++) {
-		if (*text < '0' || *text > '9')
-			return -ENOENT;
-		n = n * 10 + (uint32_t)(*text - '0');
-		if (n >= PARTITION_CNT_MAX)
-			return -ENOENT;
-	}
-	*ret = n;
+	*ret = (uint32_t)n;
 	return 0;
 }
 

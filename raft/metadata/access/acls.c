@@ -10,6 +10,7 @@
 #include "lib/base/hash.h"
 #include "lib/base/name.h"
 #include "lib/base/sort.h"
+#include "lib/base/word_parse.h"
 #include "raft/metadata/access/acls_impl.h"
 #include "raft/metadata/access/copies.h"
 #include "raft/metadata/access/removed.h"
@@ -177,10 +178,9 @@ static const char *after(const char *text, const char *prefix)
 /* Whether the text is an ID as printf() writes it. */
 static bool is_id(const char *text)
 {
-	size_t len = strlen(text);
+	uint64_t id;
 
-	return len && len <= 10 && strspn(text, "0123456789") == len &&
-	       (*text != '0' || len == 1) && strtoull(text, NULL, 10) < UINT32_MAX;
+	return !word_parse_canonical(word_of(text), UINT32_MAX - 1, &id);
 }
 
 static bool is_principal(const char *text)

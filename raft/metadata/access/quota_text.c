@@ -4,6 +4,8 @@
  */
 #include "raft/metadata/access/quotas.h"
 
+#include "lib/base/word_parse.h"
+
 #include <errno.h>
 
 /* Prints at most the start of a user's text with "%.*s". */
@@ -72,15 +74,9 @@ static struct quota_name parse_name(struct word typed, char room[QUOTA_NAME_MAX]
 /* A number that is too large becomes one that quota_check() rejects. */
 static bool parse_number(struct word typed, uint64_t *ret)
 {
-	uint64_t n = 0;
-
-	for (size_t i = 0; i < typed.len; i++) {
-		if (typed.text[i] < '0' || typed.text[i] > '9')
-			return false;
-		n = n > INT64_MAX / 10 ? UINT64_MAX : n * 10 + (uint64_t)(typed.text[i] - '0');
-	}
-	*ret = n;
-	return typed.len;
+	/* The check of the quota rejects a number that is too large. */
+	*ret = UINT64_MAX;
+	return word_parse_uint(typed, UINT64_MAX, ret) != -EINVAL;
 }
 
 static int parse_key(struct word name, struct word value, bool is_removal, struct quota *q,

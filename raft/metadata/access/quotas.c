@@ -3,6 +3,7 @@
 #include "lib/base/array.h"
 #include "lib/base/fund.h"
 #include "lib/base/utf8.h"
+#include "lib/base/word_parse.h"
 #include "raft/metadata/access/removed.h"
 #include "raft/metadata/access/users.h"
 
@@ -38,14 +39,10 @@ static bool is_printable(struct word w)
 /* Whether the name is a number that no uid is printed as, and so could never match. */
 static bool is_bad_uid(struct word w)
 {
-	uint64_t uid = 0;
+	uint64_t uid;
+	int err = word_parse_uint(w, UINT32_MAX - 1, &uid);
 
-	for (size_t i = 0; i < w.len; i++) {
-		if (w.text[i] < '0' || w.text[i] > '9')
-			return false;
-		uid = MIN(uid * 10 + (uint64_t)(w.text[i] - '0'), (uint64_t)UINT32_MAX);
-	}
-	return uid == UINT32_MAX || (w.len > 1 && *w.text == '0');
+	return err == -ERANGE || (!err && w.len > 1 && *w.text == '0');
 }
 
 static int check_entity(const struct quota_name *entity, char ret_message[SENTENCE_MAX])
