@@ -223,14 +223,6 @@ static void send_peer_addresses(struct cluster *c, uint32_t node)
 	}
 }
 
-static bool is_member(const struct raft_members *m, uint32_t node)
-{
-	for (unsigned i = 0; i < m->cnt; i++)
-		if (quorum_node(m->v[i].id) == node)
-			return true;
-	return false;
-}
-
 /* A broker that was unreachable during its removal gets no more metadata, so notify it directly. It
  * accepts this notice only from brokers. */
 static void notify_removed(struct cluster *c, uint32_t node)
@@ -239,7 +231,7 @@ static void notify_removed(struct cluster *c, uint32_t node)
 	const struct metadata_broker *known = md ? metadata_find_broker(md, node) : NULL;
 
 	if (is_mount(c) || !known || known->duty != DUTY_REMOVED ||
-	    is_member(metadata_members(md), node))
+	    quorum_has_node(metadata_members(md), node))
 		return;
 	wire_put_removed(&c->out, metadata_applied_index(md));
 	cluster_send(c, node);

@@ -210,15 +210,6 @@ static bool is_steady(struct cluster *c, const struct metadata_broker *b)
 	       c->o->config.leader_delay_ms;
 }
 
-/* The node's bit in the replica sets, or 0 if it has no replica. */
-static unsigned bit_of(const struct metadata_partition *mp, uint32_t node)
-{
-	for (unsigned i = 0; i < mp->replica_cnt; i++)
-		if (mp->replicas[i] == node)
-			return 1U << i;
-	return 0;
-}
-
 /* If the leader is leaving or unfit, its successor need not be steady. */
 static bool can_lead(struct cluster *c, const struct metadata_topic *mt, uint32_t number,
 		     uint32_t node)
@@ -227,16 +218,16 @@ static bool can_lead(struct cluster *c, const struct metadata_topic *mt, uint32_
 	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
 	bool is_steady_now = is_steady(c, b);
 
-	if (!b->is_live || !(bit_of(mp, node) & mp->in_sync & ~mp->marked))
+	if (!b->is_live || !(metadata_replica(mp, node) & mp->in_sync & ~mp->marked))
 		return false;
 	if (cluster_unfit(c, mp->leader, mt->id, number))
 		return true;
-	if (bit_of(mp, node) & mp->leaving)
+	if (metadata_replica(mp, node) & mp->leaving)
 		return false;
 	/* The result will change without a change of the metadata. */
 	if (!is_steady_now)
 		c->preferred_index = 0;
-	return is_steady_now || bit_of(mp, mp->leader) & mp->leaving;
+	return is_steady_now || metadata_replica(mp, mp->leader) & mp->leaving;
 }
 
 /* Preferred leader election. Leadership returns to the first replica when it has been back for a
@@ -271,7 +262,7 @@ static bool is_catching_up(const struct metadata *md, uint32_t node)
 		for (uint32_t k = 0; mt->partitions && k < mt->partition_cnt; k++) {
 			const struct metadata_partition *mp = &mt->partitions[k];
 
-			if (mp->leader && bit_of(mp, node) & (~mp->in_sync | mp->marked))
+			if (mp->leader && metadata_replica(mp, node) & (~mp->in_sync | mp->marked))
 				return true;
 		}
 	}
@@ -301,7 +292,8 @@ static bool can_lead_all(struct cluster *c, const struct metadata_topic *mt, uin
 	for (uint32_t k = 0; k < mt->partition_cnt; k++) {
 		const struct metadata_partition *mp = &mt->partitions[k];
 
-		if (is_urgent ? !b->is_live || !(bit_of(mp, node) & mp->in_sync & ~mp->marked)
+		if (is_urgent ? !b->is_live ||
+					!(metadata_replica(mp, node) & mp->in_sync & ~mp->marked)
 			      : !can_lead(c, mt, k, node))
 			return false;
 		*ret_led += mp->leader == node;
@@ -353,7 +345,7 @@ static uint32_t writing_coordinator(const struct metadata *md, const struct meta
 		return 0;
 	offsets = metadata_find_topic(md, OFFSETS_TOPIC);
 	node = offsets && number < offsets->partition_cnt ? offsets->partitions[number].leader : 0;
-	return bit_of(mp, node) & mp->in_sync & ~mp->leaving ? node : 0;
+	return metadata_replica(mp, node) & mp->in_sync & ~mp->leaving ? node : 0;
 }
 
 /* The node that should lead a partition; 0: any. An internal topic always returns to its preferred
@@ -365,7 +357,7 @@ static uint32_t wanted_leader(const struct cluster *c, const struct metadata_top
 	bool is_automatic = c->o->config.auto_leader_rebalance || mt->is_internal ||
 			    metadata_balance(metalog_state(c->host->meta))->run;
 
-	if (!is_automatic && (!mp->leaving || !(bit_of(mp, mp->leader) & mp->leaving)))
+	if (!is_automatic && (!mp->leaving || !(metadata_replica(mp, mp->leader) & mp->leaving)))
 		return 0;
 	return writing_coordinator(metalog_state(c->host->meta), mt, number)
 		       ?: metadata_preferred(mp);

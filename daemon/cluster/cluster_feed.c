@@ -27,12 +27,7 @@ static uint64_t id_of(const struct net_self *self)
 
 bool cluster_votes(const struct cluster *c, const struct net_self *self)
 {
-	const struct raft_members *m = raft_members(quorum_raft(c->host->meta));
-
-	for (unsigned i = 0; i < m->cnt; i++)
-		if (m->v[i].id == id_of(self))
-			return m->v[i].votes;
-	return false;
+	return raft_members_has_voter(raft_members(quorum_raft(c->host->meta)), id_of(self));
 }
 
 /* ---- The feeder's side ---- */

@@ -49,10 +49,7 @@ static bool lags(const struct metadata_partition *mp, uint32_t node, unsigned fa
 
 	if (!mp->leader || (unsigned)__builtin_popcount(sound) >= factor)
 		return false;
-	for (unsigned i = 0; i < mp->replica_cnt; i++)
-		if (mp->replicas[i] == node)
-			return !(sound >> i & 1);
-	return false;
+	return metadata_replica(mp, node) & ~sound;
 }
 
 unsigned cluster_lagging_cnt(const struct cluster *c)

@@ -370,14 +370,6 @@ static void fill_set(const struct metadata *md, const struct metadata_topic *mt,
 	}
 }
 
-static bool is_member(const struct metadata_partition *mp, uint32_t node)
-{
-	for (unsigned i = 0; i < mp->replica_cnt; i++)
-		if (mp->replicas[i] == node)
-			return true;
-	return false;
-}
-
 /* Saved metadata may name leaders and replicas that were replaced long ago. */
 static bool is_outdated(const struct host *host)
 {
@@ -431,11 +423,11 @@ static void place(struct cluster *c, struct be_topic *t, uint32_t first, uint32_
 		struct replica_set s;
 
 		if (is_outdated(c->host)) {
-			if (part_restore(p, is_member(mp, c->self.node)))
+			if (part_restore(p, metadata_replica(mp, c->self.node)))
 				return;
 			continue;
 		}
-		p->is_elsewhere = !is_member(mp, c->self.node);
+		p->is_elsewhere = !metadata_replica(mp, c->self.node);
 		if (p->is_elsewhere && part_on_dormant(p, mp->leader, mp->epoch))
 			continue;
 		fill_set(md, mt, i, &s);

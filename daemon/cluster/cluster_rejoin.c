@@ -18,12 +18,8 @@
 /* Whether this broker's own metadata log, which may not be applied yet, lists it as a member. */
 static bool was_member(const struct cluster *c)
 {
-	const struct raft_members *m = raft_members(quorum_raft(c->host->meta));
-
-	for (unsigned i = 0; i < m->cnt; i++)
-		if (quorum_node(m->v[i].id) == c->self.node)
-			return true;
-	return metadata_find_broker(metalog_state(c->host->meta), c->self.node);
+	return quorum_has_node(raft_members(quorum_raft(c->host->meta)), c->self.node) ||
+	       metadata_find_broker(metalog_state(c->host->meta), c->self.node);
 }
 
 /* Logs once why startup is waiting. */

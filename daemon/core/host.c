@@ -86,3 +86,16 @@ int host_propose_unique(struct host *host, struct completion *token, struct be_w
 
 	return host_propose(host, &cmd, token, why);
 }
+
+void host_perms_cmd(enum metadata_kind kind, uint32_t actor, const struct be_perm *perm,
+		    struct metadata_cmd *ret)
+{
+	*ret = (struct metadata_cmd){ .kind = kind,
+				      .actor = metadata_actor_of(actor),
+				      .mode = (uint16_t)perm->mode,
+				      .uid = perm->uid,
+				      .gid = perm->gid };
+	ret->perms_mask =
+		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
+			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
+}

@@ -209,6 +209,9 @@ MUST_CHECK static inline int host_propose(struct host *host, struct metadata_cmd
 /* Builds the command that creates a compacted internal topic, except for the topic's id. */
 void host_state_topic(const struct host *host, const char *name, uint32_t partition_cnt,
 		      struct metadata_cmd *ret);
+/* Builds the command for a chmod or chown, which the file layer has already permitted. */
+void host_perms_cmd(enum metadata_kind kind, uint32_t actor, const struct be_perm *perm,
+		    struct metadata_cmd *ret);
 /* Commits a metadata entry that has no effect. The token receives be_why.unique. */
 MUST_CHECK int host_propose_unique(struct host *host, struct completion *token, struct be_why *why);
 

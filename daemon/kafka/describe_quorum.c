@@ -124,10 +124,7 @@ static void out_member(struct request *r, uint64_t id)
 /* Whether the broker follows the metadata log without being a Raft member. */
 static bool is_outside(const struct raft_members *members, const struct metadata_broker *b)
 {
-	for (unsigned i = 0; i < members->cnt; i++)
-		if (quorum_node(members->v[i].id) == b->node)
-			return false;
-	return b->is_live;
+	return b->is_live && !quorum_has_node(members, b->node);
 }
 
 static void out_members(struct request *r, const struct raft_members *members, bool votes)

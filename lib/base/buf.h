@@ -55,6 +55,12 @@ void buf_set_le64(struct buf *b, size_t pos, uint64_t v);
 /* Removes the first len bytes and moves the rest to the front. */
 void buf_consume(struct buf *b, size_t len);
 
+/* Borrows the contents. The text is never NULL. */
+static inline struct word word_of_buf(const struct buf *b)
+{
+	return (struct word){ b->len ? (const char *)b->data : "", b->len };
+}
+
 struct cursor {
 	const uint8_t *data; /* borrowed */
 	size_t len, pos;

@@ -76,14 +76,6 @@ struct raft_message *raft_send(struct raft *r, enum raft_message_kind kind, uint
 	return &r->out[r->out_cnt++];
 }
 
-static bool votes(const struct raft_members *m, uint64_t id)
-{
-	for (unsigned i = 0; i < m->cnt; i++)
-		if (m->v[i].id == id)
-			return m->v[i].votes;
-	return false;
-}
-
 bool raft_is_majority(const struct raft *r, const uint64_t *ids, unsigned cnt)
 {
 	unsigned voters = 0, granted = 0;
@@ -91,7 +83,7 @@ bool raft_is_majority(const struct raft *r, const uint64_t *ids, unsigned cnt)
 	for (unsigned i = 0; i < r->members.cnt; i++)
 		voters += r->members.v[i].votes;
 	for (unsigned i = 0; i < cnt; i++)
-		granted += votes(&r->members, ids[i]);
+		granted += raft_members_has_voter(&r->members, ids[i]);
 	return voters && granted * 2 > voters;
 }
 
@@ -482,7 +474,7 @@ bool raft_restore_commit(struct raft *r, uint64_t index, uint64_t term)
  * has that entry. */
 static bool may_campaign(const struct raft *r)
 {
-	return votes(&r->members, r->o.id) || r->members_index > r->commit;
+	return raft_members_has_voter(&r->members, r->o.id) || r->members_index > r->commit;
 }
 
 void raft_tick(struct raft *r, int64_t now_ms)

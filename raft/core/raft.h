@@ -43,6 +43,14 @@ struct raft_members {
 	} v[RAFT_MEMBER_MAX];
 };
 
+static inline bool raft_members_has_voter(const struct raft_members *m, uint64_t id)
+{
+	for (unsigned i = 0; i < m->cnt; i++)
+		if (m->v[i].id == id)
+			return m->v[i].votes;
+	return false;
+}
+
 enum raft_entry_kind { RAFT_NOOP, RAFT_COMMAND, RAFT_MEMBERS };
 
 struct raft_entry {

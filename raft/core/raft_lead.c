@@ -255,21 +255,13 @@ int raft_propose(struct raft *r, const void *data, size_t len, uint64_t *ret_ind
 	return propose(r, RAFT_COMMAND, data, len, ret_index, ret_term);
 }
 
-static bool has_voter(const struct raft_members *m, uint64_t id)
-{
-	for (unsigned i = 0; i < m->cnt; i++)
-		if (m->v[i].id == id)
-			return m->v[i].votes;
-	return false;
-}
-
 /* The number of voters in a that are not voters in b. */
 static unsigned voters_not_in(const struct raft_members *a, const struct raft_members *b)
 {
 	unsigned cnt = 0;
 
 	for (unsigned i = 0; i < a->cnt; i++)
-		cnt += a->v[i].votes && !has_voter(b, a->v[i].id);
+		cnt += a->v[i].votes && !raft_members_has_voter(b, a->v[i].id);
 	return cnt;
 }
 

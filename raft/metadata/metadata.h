@@ -467,4 +467,7 @@ MUST_CHECK int metadata_copy(const struct metadata *md, struct metadata **ret);
 MUST_CHECK int metadata_rehearse(struct metadata *copy, const struct metadata_cmd *cmd,
 				 char ret_message[SENTENCE_MAX]);
 
+/* The node's bit in the partition's sets, or 0 if it hosts no replica. */
+uint8_t metadata_replica(const struct metadata_partition *p, uint32_t node);
+
 #endif

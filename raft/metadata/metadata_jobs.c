@@ -13,15 +13,8 @@
 
 /* Iterates over all partitions of all topics. */
 #define EACH_PARTITION(md, t, p)                                                                   \
-	for (uint32_t t##_idx = 0; ((t) = topic_at(md, t##_idx)); t##_idx++)                       \
+	for (uint32_t t##_idx = 0; ((t) = metadata_catalog_topic_at(md, t##_idx)); t##_idx++)      \
 		for ((p) = (t)->partitions; (p) < (t)->partitions + (t)->partition_cnt; (p)++)
-
-static struct metadata_topic *topic_at(const struct metadata *md, uint32_t idx)
-{
-	struct catalog_entry *e = catalog_at(&md->topics, idx);
-
-	return e ? CONTAINER_OF(e, struct metadata_topic, entry) : NULL;
-}
 
 uint32_t metadata_kept_cnt(const struct metadata *md, uint32_t node)
 {
@@ -318,7 +311,7 @@ static void shrink_trash(struct metadata *md)
 	uint32_t left = metadata_keeper_cnt(md);
 	struct metadata_topic *t;
 
-	for (uint32_t i = 0; (t = topic_at(md, i)); i++) {
+	for (uint32_t i = 0; (t = metadata_catalog_topic_at(md, i)); i++) {
 		if (t->trash.key && own_factor(t) > left)
 			topic_config_put(&t->own, &(struct setting_change){
 							  .setting = TOPIC_REPLICATION_FACTOR,
@@ -339,7 +332,7 @@ static int check_remaining_brokers(const struct metadata *md, uint32_t node,
 
 	if (!left)
 		return REFUSE(-EBUSY, "broker %u is the last broker that can host replicas", node);
-	for (uint32_t i = 0; (t = topic_at(md, i)) && !t->trash.key; i++) {
+	for (uint32_t i = 0; (t = metadata_catalog_topic_at(md, i)) && !t->trash.key; i++) {
 		uint32_t wants = own_factor(t), needs = own_min_insync(t);
 
 		if (wants > left || needs == left + 1)

@@ -81,7 +81,9 @@ static inline struct metadata_topic *metadata_catalog_live_topic(const struct me
 static inline struct metadata_topic *metadata_catalog_topic_at(const struct metadata *md,
 							       uint32_t idx)
 {
-	return CONTAINER_OF(md->topics.entries[idx], struct metadata_topic, entry);
+	return idx < md->topics.cnt
+		       ? CONTAINER_OF(md->topics.entries[idx], struct metadata_topic, entry)
+		       : NULL;
 }
 
 static inline struct metadata_link *metadata_link_of(const struct metadata *md, uint64_t serial)
@@ -372,8 +374,6 @@ void metadata_settle(struct metadata *md, const struct metadata_topic *t,
 void metadata_take_share(struct metadata *md, const struct metadata_topic *t,
 			 struct metadata_partition *p, const struct metadata_broker *b);
 void metadata_drop_replica(struct metadata_partition *p, unsigned idx);
-/* The bit of that node in the partition's sets; 0: it is no replica. */
-uint8_t metadata_replica(const struct metadata_partition *p, uint32_t node);
 /* Those who can lead: in sync, live and unmarked. */
 uint8_t metadata_fit(const struct metadata *md, const struct metadata_partition *p);
 /* Applies a change of flush.messages to the partitions. Returns whether any has changed. */

@@ -51,6 +51,15 @@ static inline uint32_t quorum_node(uint64_t id)
 	return (uint32_t)(id >> 32);
 }
 
+/* Whether the node is a member, with any data directory. */
+static inline bool quorum_has_node(const struct raft_members *m, uint32_t node)
+{
+	for (unsigned i = 0; i < m->cnt; i++)
+		if (quorum_node(m->v[i].id) == node)
+			return true;
+	return false;
+}
+
 /* Whether the data directory has no metadata, and can therefore join any cluster. */
 MUST_CHECK int quorum_is_empty(struct store *s, bool *ret);
 

@@ -475,6 +475,7 @@ void coord_roster_tick(struct coord_group *g, int64_t now_ms);
 /* The index of the first group whose name is not before `name`. */
 uint32_t coord_position(const struct coordinator *c, const char *name);
 struct coord_group *coord_find(struct coordinator *c, const char *name);
+struct coord_group *coord_find_id(struct coordinator *c, const uint8_t id[16]);
 /* The broker that coordinates the shard, or 0 if there is none at the moment. */
 uint32_t coord_shard_node(const struct coordinator *c, uint32_t shard);
 

@@ -31,13 +31,6 @@ struct open_intent {
 	struct group_intent intent;
 };
 
-static struct coord_group *group_of_id(struct coordinator *c, const uint8_t id[16])
-{
-	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
-
-	return mg ? coord_find(c, mg->trash.key ?: mg->name) : NULL;
-}
-
 static int load_offset(struct coordinator *c, struct coord_group *g, const struct group_key *k,
 		       const struct record *rec)
 {
@@ -198,7 +191,7 @@ static void ghosts_free(struct loader *l)
 static int load_roster(struct loader *l, struct be_partition *home, const struct record *rec,
 		       bool is_lost)
 {
-	struct coord_group *g = group_of_id(l->c, coord_roster_key(rec));
+	struct coord_group *g = coord_find_id(l->c, coord_roster_key(rec));
 	struct ghost *gh = g ? NULL : ghost_of(l, home, coord_roster_key(rec));
 
 	return g || gh ? coord_roster_read(g ?: &gh->g, rec, is_lost) : -ENOMEM;
@@ -222,7 +215,7 @@ static int load_owned(struct loader *l, struct be_partition *home, const struct 
 	r = group_key_decode(rec->key, rec->key_len, &k);
 	if (r)
 		return r;
-	g = group_of_id(l->c, k.group_id);
+	g = coord_find_id(l->c, k.group_id);
 	if (!g) {
 		gh = ghost_of(l, home, k.group_id);
 		if (!gh)
@@ -260,7 +253,7 @@ static int load_record(struct loader *l, struct be_partition *home, const struct
 		       bool is_lost)
 {
 	const struct coord_group *g = rec->key_len != RECORD_NULL && rec->key_len >= 18
-					      ? group_of_id(l->c, rec->key + 2)
+					      ? coord_find_id(l->c, rec->key + 2)
 					      : NULL;
 	WORK_ON_GROUP(g);
 

@@ -38,10 +38,16 @@ uint32_t coordinator_route(struct coordinator *c, const char *name)
 	return g ? g->be.hash : coordinator_hash(name);
 }
 
-struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id[16])
+struct coord_group *coord_find_id(struct coordinator *c, const uint8_t id[16])
 {
 	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
-	struct coord_group *g = mg ? coord_find(c, mg->trash.key ?: mg->name) : NULL;
+
+	return mg ? coord_find(c, mg->trash.key ?: mg->name) : NULL;
+}
+
+struct be_group *coordinator_group_by_id(struct coordinator *c, const uint8_t id[16])
+{
+	struct coord_group *g = coord_find_id(c, id);
 
 	return g ? &g->be : NULL;
 }

@@ -84,17 +84,10 @@ int coordinator_offsets_end(struct coordinator *c, struct be_group *bg, int64_t 
 	return r;
 }
 
-static struct coord_group *find_id(struct coordinator *c, const uint8_t id[16])
-{
-	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
-
-	return mg ? coord_find(c, mg->trash.key ?: mg->name) : NULL;
-}
-
 int coordinator_offsets_log(struct coordinator *c, const uint8_t group_id[16],
 			    struct be_partition **ret)
 {
-	struct coord_group *g = find_id(c, group_id);
+	struct coord_group *g = coord_find_id(c, group_id);
 
 	*ret = NULL;
 	return g ? coord_home(c, g, ret) : 0;
@@ -172,7 +165,7 @@ int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
 			    struct cursor *offsets, uint32_t cnt, int64_t from,
 			    const struct part_origin *label, struct be_partition **ret)
 {
-	struct coord_group *g = find_id(c, group_id);
+	struct coord_group *g = coord_find_id(c, group_id);
 	struct be_partition *home = NULL;
 	struct pending p = { 0 };
 	WORK_ON_GROUP(g);

@@ -251,10 +251,9 @@ static int check_replica(const struct host *host, const struct be_topic *t, int3
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	if (is_alone || !mt->partitions)
 		return ERROR_NONE;
-	for (unsigned i = 0; i < mt->partitions[number].replica_cnt; i++)
-		if (mt->partitions[number].replicas[i] == host->options->node)
-			return ERROR_NONE;
-	return ERROR_REPLICA_NOT_AVAILABLE;
+	return metadata_replica(&mt->partitions[number], host->options->node)
+		       ? ERROR_NONE
+		       : ERROR_REPLICA_NOT_AVAILABLE;
 }
 
 /* Responds for one topic. `error` is the result for the directory. */

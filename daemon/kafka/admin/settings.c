@@ -81,11 +81,6 @@ static bool has_element(struct word list, struct word wanted)
 	return false;
 }
 
-static struct word word_in(const struct buf *b)
-{
-	return (struct word){ b->len ? (const char *)b->data : "", b->len };
-}
-
 /* Appends the elements that are not in `except`. Returns false if one is empty. */
 static bool put_elements(struct buf *out, struct word list, struct word except, bool is_unique)
 {
@@ -95,7 +90,7 @@ static bool put_elements(struct buf *out, struct word list, struct word except, 
 		if (!element.len)
 			return false;
 		if (has_element(except, element) ||
-		    (is_unique && has_element(word_in(out), element)))
+		    (is_unique && has_element(word_of_buf(out), element)))
 			continue;
 		buf_put(out, ",", out->len ? 1 : 0);
 		buf_put(out, element.text, element.len);
@@ -310,7 +305,7 @@ int settings_change(struct settings *s, enum settings_op op, struct word name, s
 		err = sentence_refuse(ret_message, "%s contains an empty element",
 				      topic_settings[idx].name);
 	else
-		err = parse_value(s, is_list(c.setting) ? word_in(&text) : value, &c, &text,
+		err = parse_value(s, is_list(c.setting) ? word_of_buf(&text) : value, &c, &text,
 				  ret_message);
 	if (!err && buf_err(&text))
 		err = sentence_refuse(ret_message, "out of memory");

@@ -252,9 +252,4 @@ void out_shares(struct call *q, const struct buf *shares, unsigned by);
 /* Appends the same as the assignment of a classic consumer. */
 void put_classic_assignment(const struct buf *shares, struct buf *out);
 
-static inline struct word word_of_buf(const struct buf *b)
-{
-	return (struct word){ b->len ? (const char *)b->data : "", b->len };
-}
-
 #endif
