@@ -20,7 +20,7 @@ struct subcommand {
 };
 
 /* Says what is wrong and that the command line is at its end. */
-void parse_fail(struct parse *p, const char *fmt, ...)
+bool parse_fail(struct parse *p, const char *fmt, ...)
 {
 	va_list ap;
 
@@ -33,6 +33,7 @@ void parse_fail(struct parse *p, const char *fmt, ...)
 	fprintf(p->err, "\nTry 'topicfs%s%s --help'.\n", *p->name ? " " : "", p->name);
 	p->ret->command = COMMAND_NONE;
 	p->ret->status = EXIT_USAGE;
+	return false;
 }
 
 /* What getopt answered with '?' or ':'. A getopt_long that saw an unknown long option leaves
@@ -65,8 +66,7 @@ bool parse_log_level(struct parse *p, enum log_level *ret)
 {
 	if (!log_parse_level(optarg, ret))
 		return true;
-	parse_fail(p, "--log-level takes debug, info, warn or error, not '%s'", optarg);
-	return false;
+	return parse_fail(p, "--log-level takes debug, info, warn or error, not '%s'", optarg);
 }
 
 static void print_help(FILE *out, const struct subcommand *c)

@@ -153,8 +153,7 @@ static bool repeat(struct parse *p, const char *name, const char **values)
 			return true;
 		}
 	}
-	parse_fail(p, "%s can be given at most %d times", name, OPTION_REPEATS_MAX);
-	return false;
+	return parse_fail(p, "%s can be given at most %d times", name, OPTION_REPEATS_MAX);
 }
 
 /* Takes one option, whose value is in optarg. Returns false after an error. */
@@ -168,14 +167,13 @@ static bool take_broker_option(struct parse *p, int option, struct broker_source
 		b->rack = optarg;
 		if (is_rack(optarg))
 			return true;
-		parse_fail(p, "--rack takes at most 255 bytes of UTF-8 without whitespace");
-		return false;
+		return parse_fail(p, "--rack takes at most 255 bytes of UTF-8 without whitespace");
 	case OPT_NODE:
 		b->node = 0; /* check_cluster() resolves "hostname" */
 		if (!strcmp(optarg, "hostname") || parse_u32(optarg, 1, INT32_MAX, &b->node))
 			return true;
-		parse_fail(p, "--node takes a number from 1 to %d, not '%s'", INT32_MAX, optarg);
-		return false;
+		return parse_fail(p, "--node takes a number from 1 to %d, not '%s'", INT32_MAX,
+				  optarg);
 	case OPT_USERS:
 		b->has_users = true;
 		return true;
@@ -230,8 +228,7 @@ static bool check_cluster(struct parse *p)
 	if ((b->node || !take_host_entry(p->ret, sentence)) &&
 	    !cluster_list_check(b->cluster, b->node, b->listen, sentence))
 		return true;
-	parse_fail(p, "%s", sentence);
-	return false;
+	return parse_fail(p, "%s", sentence);
 }
 
 /* Applies the settings: the file, the environment, --set, and then CONFIG_REFUSE_ENV. */
@@ -241,24 +238,20 @@ bool parse_sources(struct parse *p, const struct broker_sources *sources)
 	char sentence[SENTENCE_MAX];
 
 	if ((sources->file && config_read(c, sources->file, sentence)) ||
-	    (p->ret->broker.is_from_env && environment_settings(c, sentence))) {
-		parse_fail(p, "%s", sentence);
-		return false;
-	}
+	    (p->ret->broker.is_from_env && environment_settings(c, sentence)))
+		return parse_fail(p, "%s", sentence);
 	for (unsigned i = 0; i < sources->set_cnt; i++) {
 		const char *text = sources->sets[i];
 
 		if (!config_set(c, text, strlen(text), sentence))
 			continue;
 		/* A URL may contain a password. */
-		parse_fail(p, "--set %.*s: %s", (int)strcspn(text, strstr(text, "://") ? "=" : ""),
-			   text, sentence);
-		return false;
+		return parse_fail(p, "--set %.*s: %s",
+				  (int)strcspn(text, strstr(text, "://") ? "=" : ""), text,
+				  sentence);
 	}
-	if (p->refuse_env && config_refuse(c, p->refuse_env, strlen(p->refuse_env), sentence)) {
-		parse_fail(p, CONFIG_REFUSE_ENV ": %s", sentence);
-		return false;
-	}
+	if (p->refuse_env && config_refuse(c, p->refuse_env, strlen(p->refuse_env), sentence))
+		return parse_fail(p, CONFIG_REFUSE_ENV ": %s", sentence);
 	return true;
 }
 
@@ -270,8 +263,7 @@ bool parse_url(struct parse *p, const char *url)
 
 	if (!bucket_setting_set(s, &p->ret->broker.config.bucket, url, strlen(url), message))
 		return true;
-	parse_fail(p, "%s", message);
-	return false;
+	return parse_fail(p, "%s", message);
 }
 
 /* Takes the value of a variable as if it followed the option. */
@@ -283,16 +275,12 @@ static bool take_variable(struct parse *p, const struct option *o, const char *v
 	optarg = (char *)value;
 	if (o->has_arg == no_argument && !strcasecmp(value, "false"))
 		return true;
-	if (o->has_arg == no_argument && strcasecmp(value, "true") != 0) {
-		parse_fail(p, "expected true or false, not '%s'", value);
-		return false;
-	}
+	if (o->has_arg == no_argument && strcasecmp(value, "true") != 0)
+		return parse_fail(p, "expected true or false, not '%s'", value);
 	if (o->val != OPT_KAFKA && o->val != OPT_ADVERTISE)
 		return take_broker_option(p, o->val, sources);
-	if (snprintf(list, OPTION_LIST_MAX, "%s", value) >= OPTION_LIST_MAX) {
-		parse_fail(p, "the value exceeds %d bytes", OPTION_LIST_MAX - 1);
-		return false;
-	}
+	if (snprintf(list, OPTION_LIST_MAX, "%s", value) >= OPTION_LIST_MAX)
+		return parse_fail(p, "the value exceeds %d bytes", OPTION_LIST_MAX - 1);
 	while ((optarg = strsep(&list, ", \t\r\n")))
 		if (*optarg && !take_broker_option(p, o->val, sources))
 			return false;
@@ -333,10 +321,8 @@ static bool take_broker_options(struct parse *p, const struct option *table, int
 			return false;
 		sources->given |= 1ULL << (option - OPT_HELP);
 	}
-	if (optind < argc) {
-		parse_fail(p, "unexpected argument '%s'", argv[optind]);
-		return false;
-	}
+	if (optind < argc)
+		return parse_fail(p, "unexpected argument '%s'", argv[optind]);
 	return !p->ret->broker.is_from_env || take_variables(p, table, sources);
 }
 

@@ -108,8 +108,8 @@ struct broker_sources {
 	char **sets; /* --set values, in order; borrowed pointers in an array of argc */
 };
 
-/* Prints an error, and sets the exit status. */
-void parse_fail(struct parse *p, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Prints an error, sets the exit status, and returns false. */
+bool parse_fail(struct parse *p, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void parse_fail_option(struct parse *p, int answer, char **argv);
 MUST_CHECK bool parse_u32(const char *text, uint32_t min, uint32_t max, uint32_t *ret);
 /* Parses optarg. Returns false after parse_fail(). */

@@ -52,8 +52,7 @@ static bool parse_count(struct parse *p, const char *name, uint32_t min, uint32_
 {
 	if (parse_u32(optarg, min, max, ret))
 		return true;
-	parse_fail(p, "%s takes %u to %u, not '%s'", name, min, max, optarg);
-	return false;
+	return parse_fail(p, "%s takes %u to %u, not '%s'", name, min, max, optarg);
 }
 
 void parse_work(struct parse *p, int argc, char **argv)
@@ -115,8 +114,7 @@ static bool parse_pipe_option(struct parse *p, int option)
 		o->is_json = !strcmp(optarg, "json");
 		if (o->is_json || !strcmp(optarg, "lines"))
 			return true;
-		parse_fail(p, "--format takes lines or json, not '%s'", optarg);
-		return false;
+		return parse_fail(p, "--format takes lines or json, not '%s'", optarg);
 	default:
 		return true;
 	}

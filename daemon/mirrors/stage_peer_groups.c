@@ -62,10 +62,7 @@ static_assert(offsetof(struct source_group, name) == 0, "see order_chars()");
 
 const struct source_group *run_find_group(const struct run *r, const char *name)
 {
-	size_t cnt = r->groups.len / sizeof(struct source_group);
-
-	return cnt ? bsearch(name, r->groups.data, cnt, sizeof(struct source_group), order_chars)
-		   : NULL;
+	return buf_search(&r->groups, name, sizeof(struct source_group), order_chars);
 }
 
 /* Asks only for the groups that do not exist here yet. */

@@ -480,9 +480,7 @@ static int next_subject(struct run *r)
 	err = registry_get_versions(&row, &s->versions, r->message);
 	s->hash = hash_xxh3_seed(s->versions.data, s->versions.len,
 				 hash_xxh3(subject->name, strlen(subject->name)));
-	if (err || !s->versions.len ||
-	    (!r->is_job && known->len &&
-	     bsearch(&s->hash, known->data, known->len / 8, 8, order_u64)))
+	if (err || !s->versions.len || (!r->is_job && buf_search(known, &s->hash, 8, order_u64)))
 		return end_subject(r, err);
 	registry_put_path(&s->batch.requests, "/subjects/", subject->name, "/versions");
 	registry_put_path(&s->batch.requests, "/config/", subject->name, "?defaultToGlobal=true");

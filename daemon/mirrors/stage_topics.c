@@ -21,10 +21,7 @@ static_assert(offsetof(struct source_topic, name) == 0, "see order_chars()");
 
 const struct source_topic *run_find_topic(const struct run *r, const char *name)
 {
-	size_t cnt = r->topics.len / sizeof(struct source_topic);
-
-	return cnt ? bsearch(name, r->topics.data, cnt, sizeof(struct source_topic), order_chars)
-		   : NULL;
+	return buf_search(&r->topics, name, sizeof(struct source_topic), order_chars);
 }
 
 /* An upgrade can give IDs to the source's topics. Without both IDs, only the pulls can notice that

@@ -479,7 +479,7 @@ unsigned listener_step(struct listener *l)
 
 int listener_new(int fd, struct streams *streams, struct listener **ret)
 {
-	struct listener *l = malloc(sizeof(*l));
+	struct listener *l = calloc(1, sizeof(*l));
 	struct rlimit limit = { .rlim_cur = 1024 };
 	int r;
 
@@ -490,13 +490,7 @@ int listener_new(int fd, struct streams *streams, struct listener **ret)
 	getrlimit(RLIMIT_NOFILE, &limit);
 	l->streams = streams;
 	l->fd = fd;
-	l->cnt = 0;
-	l->users = (struct tally){ 0 };
-	l->event_cnt = 0;
-	l->sender = NULL;
-	l->job_bytes = l->job_bytes_max = 0;
 	l->max = (unsigned)MIN(limit.rlim_cur - limit.rlim_cur / SPARE_DESCRIPTOR_SHARE, UINT_MAX);
-	l->is_rejecting = false;
 	list_init(&l->peers);
 	l->spare = fcntl(fd, F_DUPFD_CLOEXEC, 0);
 	l->epoll = epoll_create1(EPOLL_CLOEXEC);

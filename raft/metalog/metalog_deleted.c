@@ -19,11 +19,6 @@ struct topic_name {
 	uint64_t hash;
 };
 
-static void sort_by_id(struct buf *entries, size_t entry_len)
-{
-	buf_sort(entries, entry_len, order_id);
-}
-
 /* A home with a suffix starts with this much of the topic's name. */
 static uint64_t hash_stem(const char *name, size_t len)
 {
@@ -83,8 +78,8 @@ static void scan(struct metalog *m, int64_t end, const struct metadata *newer)
 	}
 	disk->nowait = nowait;
 	m->scanned_index = metadata_applied_index(m->md);
-	sort_by_id(&m->deleted, 16);
-	sort_by_id(&m->names, sizeof(struct topic_name));
+	buf_sort(&m->deleted, 16, order_id);
+	buf_sort(&m->names, sizeof(struct topic_name), order_id);
 }
 
 void metalog_note_deleted(struct metalog *m, const struct metadata *md)

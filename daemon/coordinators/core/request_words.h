@@ -72,7 +72,7 @@ static inline struct word take_word(struct word *line)
 static inline int take_line(struct request_lines *l, struct word *ret, char *ret_sentence)
 {
 	if (!l->pos)
-		l->pos = l->len - word_skip_bom(*l).len;
+		l->pos = l->len - word_skip_bom((struct word){ l->text, l->len }).len;
 	while (l->pos < l->len) {
 		struct word line = { .text = l->text + l->pos }, rest;
 		const char *newline = memchr(line.text, '\n', l->len - l->pos);
