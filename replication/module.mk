@@ -14,8 +14,8 @@ replication_SRC := part.c part_append.c part_append_send.c part_append_serve.c p
 	part_read.c part_read_barrier.c part_remote_batch.c part_remote_read.c part_remote_serve.c \
 	part_repair.c part_replica.c part_replica_wait.c part_schedule.c part_source.c part_tie.c \
 	part_tier.c part_key_log.c part_key_watch.c part_keys.c part_role.c partition.c \
-	record_check.c why.c part_await.c part_payload.c part_rebuild.c part_tier_log.c part_trim.c \
-	part_watermarks.c
+	record_check.c part_await.c part_payload.c part_rebuild.c part_tier_log.c part_trim.c \
+	part_watermarks.c why.c
 replication_USES := lib/record store store/tier replication/core
 replication_TESTS := test_part_cursor.c test_part_opening.c test_part_send.c \
 	test_flights.c test_part_keys.c test_part_tier.c test_replica.c

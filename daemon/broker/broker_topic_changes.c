@@ -93,18 +93,11 @@ int be_topic_config(struct host *host, struct be_topic *t, const struct be_calle
 int be_topic_perm(struct host *host, struct be_topic *t, const struct be_caller *c,
 		  const struct be_perm *perm, struct completion *token, struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_PERMS,
-				    .actor = metadata_actor_of(c->uid),
-				    .mode = (uint16_t)perm->mode,
-				    .uid = perm->uid,
-				    .gid = perm->gid };
+	struct metadata_cmd cmd;
 
-	(void)c; /* fusefs/permission/permission.c has checked the caller */
 	if (t->internal)
 		return refuse_internal(why);
-	cmd.perms_mask =
-		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
-			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
+	host_perms_cmd(METADATA_PERMS, c->uid, perm, &cmd);
 	memcpy(cmd.topic_id, t->id, 16);
 	return broker_propose(broker_of(host), &cmd, token, why);
 }

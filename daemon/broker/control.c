@@ -194,7 +194,6 @@ static int rebalance(struct control *c, char **args)
 
 static int spread(struct control *c, char **args)
 {
-	(void)args;
 	return take_job(c, METADATA_SPREAD, NULL);
 }
 
@@ -274,19 +273,16 @@ static int delete_records(struct control *c, char **args)
 /* Rejects create after another line. control_create() handles a write that starts with it. */
 static int reject_create(struct control *c, char **args)
 {
-	(void)args;
 	return REJECT(c, -EINVAL, "create must be the only line in its write");
 }
 
 static int reject_trash(struct control *c, char **args)
 {
-	(void)args;
 	return REJECT(c, -EINVAL, "purge or restore must be the only line in its write");
 }
 
 static int reject_unique(struct control *c, char **args)
 {
-	(void)args;
 	return REJECT(c, -EINVAL, "a write of unique must contain only that word and a newline");
 }
 
@@ -371,7 +367,6 @@ static void apply_kafka(struct control *c)
 
 static int features(struct control *c, char **args)
 {
-	(void)args;
 	if (net_is_mount(c->b->host.options->node))
 		return REJECT(c, -EOPNOTSUPP, "this command must be written on a broker's mount");
 	c->raises_features = true;
@@ -437,7 +432,6 @@ static int raise_features(struct control *c, struct completion *token)
 /* Fails if this process was started because a reload has failed. */
 static int reload_result(struct control *c, char **args)
 {
-	(void)args;
 	if (!c->b->has_failed_reload)
 		return 0;
 	return REJECT(c, -ENOEXEC,
@@ -452,7 +446,6 @@ static int reload(struct control *c, char **args)
 	const struct relay *r = c->b->host.options->relay;
 	int err = check_cluster(c, ACL_CLUSTER_ACTION);
 
-	(void)args;
 	if (err)
 		return err;
 	if (!r)

@@ -442,7 +442,6 @@ static void fini_list(struct request *r, struct transact_job *job)
 {
 	struct list_job *l = CONTAINER_OF(job, struct list_job, job);
 
-	(void)r;
 	buf_fini(&l->unknown);
 	free(l->producers);
 	pattern_free(l->pattern);

@@ -408,7 +408,6 @@ static void fini_producers(struct request *r, struct transact_job *job)
 {
 	struct producers_job *p = CONTAINER_OF(job, struct producers_job, job);
 
-	(void)r;
 	part_scan_fini(&p->scan);
 	forward_fini(&p->asking);
 	buf_fini(&p->query.request);

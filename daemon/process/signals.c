@@ -12,7 +12,6 @@ static void on_early_signal(int number)
 {
 	static const char text[] = "INFO broker: ended by a signal before it was ready\n";
 
-	(void)number;
 	_exit(write(STDERR_FILENO, text, sizeof(text) - 1) < 0);
 }
 

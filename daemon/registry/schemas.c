@@ -291,15 +291,9 @@ int be_subject_delete(struct host *host, uint32_t uid, const char *name, struct 
 int be_subject_perm(struct host *host, uint32_t uid, const char *name, const struct be_perm *perm,
 		    struct completion *token, struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_SUBJECT_PERMS,
-				    .actor = metadata_actor_of(uid),
-				    .mode = (uint16_t)perm->mode,
-				    .uid = perm->uid,
-				    .gid = perm->gid };
+	struct metadata_cmd cmd;
 
-	cmd.perms_mask =
-		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
-			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
+	host_perms_cmd(METADATA_SUBJECT_PERMS, uid, perm, &cmd);
 	put_name(&cmd, name);
 	return host_propose(host, &cmd, token, why);
 }

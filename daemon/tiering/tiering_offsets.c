@@ -17,14 +17,6 @@
 /* The longest incomplete line of a producer that a snapshot has. */
 #define TAIL_MAX 256U
 
-int tier_group_record_compare(const void *a, const void *b)
-{
-	const struct tier_group_record *x = a, *y = b;
-
-	return x->key_len != y->key_len ? x->key_len - y->key_len
-					: memcmp(x->key, y->key, x->key_len);
-}
-
 static bool is_durable_state(const struct record *rec)
 {
 	const uint8_t *key = rec->key;

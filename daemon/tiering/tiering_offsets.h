@@ -35,7 +35,4 @@ MUST_CHECK int offsets_read_ends(struct host *host, struct buf *out);
 /* Leaves an empty copy. */
 void offsets_copy_fini(struct offsets_copy *c);
 
-/* Orders struct tier_group_record by its key. */
-int tier_group_record_compare(const void *a, const void *b);
-
 #endif

@@ -12,6 +12,8 @@
 #include "lib/base/limits.h"
 #include "store/tier/bucket.h"
 
+#include <string.h>
+
 #define TIER_SNAPSHOT_PREFIX "snapshots/"
 #define TIER_SNAPSHOT_LEN_MAX (1024 * MIB)
 
@@ -47,6 +49,15 @@ struct tier_group_record {
 	uint8_t key_len;
 	uint32_t value_len;
 };
+
+/* Orders such records by their keys. */
+static inline int tier_group_record_compare(const void *a, const void *b)
+{
+	const struct tier_group_record *x = a, *y = b;
+
+	return x->key_len != y->key_len ? x->key_len - y->key_len
+					: memcmp(x->key, y->key, x->key_len);
+}
 
 /* To build a snapshot in an empty buffer, call begin, append the metadata, call end_metadata, put
  * the records, and call end. */

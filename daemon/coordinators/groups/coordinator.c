@@ -444,16 +444,9 @@ int be_group_config(struct host *host, struct be_group *g, const struct be_calle
 int be_group_perm(struct host *host, struct be_group *g, const struct be_caller *caller,
 		  const struct be_perm *perm, struct completion *token, struct be_why *why)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_GROUP_PERMS,
-				    .actor = metadata_actor_of(caller->uid),
-				    .mode = (uint16_t)perm->mode,
-				    .uid = perm->uid,
-				    .gid = perm->gid };
+	struct metadata_cmd cmd;
 
-	(void)caller; /* fusefs/permission/permission.c has checked the caller */
-	cmd.perms_mask =
-		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
-			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
+	host_perms_cmd(METADATA_GROUP_PERMS, caller->uid, perm, &cmd);
 	memcpy(cmd.group_id, g->id, 16);
 	return host_propose(host, &cmd, token, why);
 }

@@ -51,7 +51,6 @@ void coord_line(struct coordinator *c, struct be_member *m, struct buf *out)
 	struct coord_group *g = m->g;
 	struct group_member_view v;
 
-	(void)c;
 	if (!group_member_get(g->core, m->slot, &v))
 		return;
 	buf_put_str(out, "{\"group\":");

@@ -10,7 +10,6 @@
 
 #include "daemon/coordinators/core/group_record.h"
 #include "daemon/coordinators/core/queue_record.h"
-#include "daemon/tiering/tiering_offsets.h"
 #include "lib/base/name.h"
 #include "lib/base/sort.h"
 #include "raft/metadata/versions/table.h"
