@@ -1,9 +1,10 @@
 # How gateways and commands use the broker's files through its socket.
 FOLDERS += programs/client
 programs/client_SRC := getent.c budget.c cgroup.c liveness.c mux.c reporter.c \
-	address.c connect.c endpoint.c listeners.c local_peer.c mount.c tunnel.c \
+	connect.c endpoint.c listeners.c local_peer.c mount.c tunnel.c \
 	mount_socket.c program.c refusal.c secret_file.c shares.c text.c usage.c user.c
-programs/client_USES := lib/record lib/protocol lib/quota lib/io/bundle.h lib/net/address.h
+programs/client_USES := lib/record lib/protocol lib/quota lib/io/thread.h lib/io/transfer.h \
+	lib/io/bundle.h lib/net/address.h
 programs/client_TESTS := test_cgroup.c test_refusal.c test_text.c
 programs/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections \
 	gateway_mount_*
@@ -11,17 +12,18 @@ programs/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_c
 # A thin client's connection to the HTTP gateways.
 FOLDERS += programs/bridge
 programs/bridge_SRC := bridge.c dial.c login.c transport.c url.c
-programs/bridge_USES := lib/protocol programs/client lib/io/bundle.h
+programs/bridge_USES := lib/protocol lib/record lib/net programs/client lib/io/bundle.h \
+	lib/io/thread.h
 programs/bridge_LIBS := -lssl -lcrypto -lpthread
 programs/bridge_CHECKS := thin_*
 
 # TLS connections and logins. The certificates and tokens are reloaded when their files change.
 FOLDERS += programs/security
 programs/security_SRC := backoff.c certificate.c client_ca.c directory.c jwt.c link.c logins.c \
-	expiry.c name_map.c policy.c principal.c provider.c rewrite.c scram.c secrets.c \
+	name_map.c policy.c principal.c provider.c rewrite.c scram.c secrets.c \
 	verifiers.c
 programs/security_USES := lib/record programs/client raft/metadata/access raft/metadata/catalog.h \
-	lib/protocol/place.h lib/io/bundle.h
+	lib/protocol/place.h lib/net/cert_file.h lib/io/bundle.h lib/io/thread.h
 programs/security_LIBS := -lgnutls -ljose -ljansson -lcurl -lpthread
 programs/security_TESTS := test_backoff.c test_scram.c
 programs/security_CHECKS := users_logins oidc_*
@@ -29,7 +31,8 @@ programs/security_CHECKS := users_logins oidc_*
 # The filter language of topicfs-http.
 FOLDERS += programs/http/filter
 programs/http/filter_SRC := filter_match.c filter_parse.c
-programs/http/filter_USES := programs/client programs/http/limits.h lib/record/json_scan.h
+programs/http/filter_USES := programs/client programs/http/limits.h lib/record/json_scan.h \
+	lib/schema/decimal.h
 programs/http/filter_CHECKS := http_filter*
 
 # topicfs-http, with the console in console/.
@@ -39,6 +42,7 @@ programs/http_SRC := admission.c append.c asset.c cluster.c committed.c conns.c 
 	member.c message.c offsets.c operations.c producer.c publish.c queue.c route.c server.c \
 	settings.c topic.c files.c trash_calls.c upgrade.c
 programs/http_USES := lib/record programs/client programs/security programs/http/filter \
+	lib/net/address.h \
 	lib/io/bundle.h raft/metadata/topic_config.h programs/mirror/core/link_settings.h \
 	lib/protocol
 programs/http_LIBS := -lmicrohttpd -lz -lpthread
@@ -90,7 +94,7 @@ FOLDERS += programs/kafka
 programs/kafka_SRC := account.c call.c conn.c conns.c login.c loop.c nodes.c route.c server.c \
 	sessions.c uplink.c workers.c
 programs/kafka_USES := lib/record lib/protocol lib/quota programs/client programs/security \
-	programs/kafka lib/io/bundle.h
+	programs/kafka lib/io/bundle.h lib/net/address.h
 programs/kafka_LIBS := -lpthread
 programs/kafka_TESTS := test_workers.c
 programs/kafka_CHECKS := kafka_share_users kafka_users kafka_delayed_commit

@@ -25,32 +25,12 @@ void store_hex(const uint8_t id[16], char ret[33])
 static int read_whole(struct disk *d, const char *path, uint64_t max, struct buf *b)
 {
 	struct disk_stat st = { 0 };
-	int fd, err = disk_open(d, path, DISK_RDONLY, &fd);
-	int close_err;
+	int err = disk_read_file(d, path, max, b);
 
-	if (err)
-		return err;
-	err = disk_fstat(d, fd, &st);
-	if (!err && st.is_dir)
-		err = -EIO;
-	if (!err && st.size > max) {
+	if (err == -EFBIG && !disk_stat(d, path, &st) && !st.is_dir)
 		LOG_AT(LOG_ERROR, path, 0, "is too large for a file of this type: %llu bytes",
 		       (unsigned long long)st.size);
-		err = -EIO;
-	}
-	buf_reset(b);
-	if (!err)
-		err = buf_reserve(b, st.size + 1);
-	if (!err)
-		err = disk_read_full(d, fd, b->data, st.size, 0);
-	if (!err) {
-		b->len = st.size;
-		b->data[b->len] = '\0';
-	}
-	close_err = disk_close(d, fd);
-	if (err == -EBADMSG)
-		err = -EIO;
-	return err ? err : close_err;
+	return err == -EFBIG ? -EIO : err;
 }
 
 int files_read(struct disk *d, const char *path, struct buf *b)

@@ -41,14 +41,14 @@ static bool reject_exposed(const struct broker_options *o, const char *option, c
 
 static bool check_address(const struct broker_options *o, const char *option, const char *value)
 {
-	struct sockaddr_storage address;
+	struct address address;
 
 	if (!value || !strcmp(value, "default"))
 		return true;
-	if (!endpoint_parse(value, &address))
+	if (address_parse(value, &address))
 		return reject(option, value,
 			      "expected 'default', or a local IP address and a port as HOST:PORT");
-	return o->tokens || o->has_users || o->is_anonymous || endpoint_is_loopback(&address) ||
+	return o->tokens || o->has_users || o->is_anonymous || address_is_loopback(&address) ||
 	       reject_exposed(o, option, value);
 }
 

@@ -55,6 +55,14 @@ void buf_set_le64(struct buf *b, size_t pos, uint64_t v);
 /* Removes the first len bytes and moves the rest to the front. */
 void buf_consume(struct buf *b, size_t len);
 
+/* Frees a buffer that has held a secret. */
+static inline void buf_erase(struct buf *secret)
+{
+	if (secret->cap)
+		explicit_bzero(secret->data, secret->cap);
+	buf_fini(secret);
+}
+
 /* Borrows the contents. The text is never NULL. */
 static inline struct word word_of_buf(const struct buf *b)
 {

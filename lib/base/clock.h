@@ -26,4 +26,10 @@ static inline int64_t clock_read_ms(clockid_t clock)
 	return clock_read_us(clock) / 1000;
 }
 
+/* Converts a time to the deadline of a wait on the same clock. */
+static inline struct timespec timespec_of_ms(int64_t ms)
+{
+	return (struct timespec){ ms / 1000, ms % 1000 * 1000000 };
+}
+
 #endif

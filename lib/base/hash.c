@@ -5,7 +5,6 @@
 #include "lib/base/limits.h"
 
 #include <isa-l/crc.h>
-#include <stdlib.h>
 #include <xxhash.h>
 #if defined(__x86_64__)
 #include <immintrin.h>

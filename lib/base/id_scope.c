@@ -1,18 +1,9 @@
 #include "lib/base/id_scope.h"
 
 #include "lib/base/identity.h"
+#include "lib/base/word_parse.h"
 
 #include <errno.h>
-
-static bool take_prefix(struct word *w, const char *prefix)
-{
-	size_t len = strlen(prefix);
-
-	if (w->len < len || memcmp(w->text, prefix, len) != 0)
-		return false;
-	*w = (struct word){ w->text + len, w->len - len };
-	return true;
-}
 
 static bool take_id(struct word *w, uint32_t *ret)
 {
@@ -36,12 +27,12 @@ static int take_list(struct word *w, struct id_list *list)
 		if (!take_id(w, &r.first))
 			return -EINVAL;
 		r.last = r.first;
-		if (take_prefix(w, "-") && (!take_id(w, &r.last) || r.last < r.first))
+		if (word_take_prefix(w, "-") && (!take_id(w, &r.last) || r.last < r.first))
 			return -EINVAL;
 		if (list->cnt == ID_RANGES_MAX)
 			return -E2BIG;
 		list->v[list->cnt++] = r;
-	} while (take_prefix(w, ","));
+	} while (word_take_prefix(w, ","));
 	return 0;
 }
 
@@ -84,10 +75,11 @@ void id_scope_print(const struct id_scope *scope, struct buf *out)
 int id_scope_parse(struct word text, struct id_scope *ret)
 {
 	struct id_scope scope = { 0 };
-	int err = take_prefix(&text, "uids=") ? take_list(&text, &scope.uids) : -EINVAL;
+	int err = word_take_prefix(&text, "uids=") ? take_list(&text, &scope.uids) : -EINVAL;
 
 	if (!err)
-		err = take_prefix(&text, " gids=") ? id_list_parse(text, &scope.gids) : -EINVAL;
+		err = word_take_prefix(&text, " gids=") ? id_list_parse(text, &scope.gids)
+							: -EINVAL;
 	if (!err)
 		*ret = scope;
 	return err;

@@ -3,7 +3,6 @@
 #include "lib/base/hex.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 
 /* The members of \s and \S, for use inside a character class. */
 #define SPACES "\\t-\\r \\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000\\ufeff"

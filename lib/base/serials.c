@@ -1,5 +1,6 @@
 #include "lib/base/serials.h"
 
+#include "lib/base/array.h"
 #include "lib/base/fund.h"
 
 #include <stdatomic.h>
@@ -9,17 +10,7 @@
 /* Index of the first one with this number or a higher one. */
 static size_t index_from(const struct serials *s, uint64_t number)
 {
-	size_t lo = 0, hi = s->cnt;
-
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if (s->v[mid].number < number)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	return ARRAY_SEARCH(i, 0, s->cnt, s->v[i].number < number);
 }
 
 static int compare_ids(const void *a, const void *b)

@@ -1,4 +1,4 @@
-/* The first steps of parsing a text: prefixes, whitespace, the byte-order mark and numbers. */
+/* The first steps of parsing a text: prefixes, lists, whitespace, byte-order marks and numbers. */
 #ifndef TOPICFS_BASE_WORD_PARSE_H
 #define TOPICFS_BASE_WORD_PARSE_H
 
@@ -26,6 +26,17 @@ static inline bool word_take_prefix(struct word *w, const char *prefix)
 	w->text += strlen(prefix);
 	w->len -= strlen(prefix);
 	return true;
+}
+
+/* Removes and returns the text before the next separator. The separator is removed too. */
+static inline struct word word_take_item(struct word *list, char separator)
+{
+	const char *end = list->len ? memchr(list->text, separator, list->len) : NULL;
+	struct word item = { list->text, end ? (size_t)(end - list->text) : list->len };
+	size_t len = item.len + (end != NULL);
+
+	*list = (struct word){ list->text + len, list->len - len };
+	return item;
 }
 
 static inline struct word word_skip_bom(struct word w)

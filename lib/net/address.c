@@ -1,6 +1,6 @@
 #include "lib/net/address.h"
 
-#include "lib/base/buf.h"
+#include "lib/base/word_parse.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -21,15 +21,12 @@
 /* Accepts only "0" to "65535". */
 static bool parse_port(const char *text, in_port_t *ret)
 {
-	unsigned port = 0;
-	size_t len = strlen(text);
+	uint64_t port;
 
-	if (!len || len > 5 || strspn(text, "0123456789") != len || (*text == '0' && len > 1))
+	if (word_parse_canonical(word_of(text), UINT16_MAX, &port))
 		return false;
-	for (; *text; text++)
-		port = port * 10 + (unsigned)(*text - '0');
 	*ret = htons((uint16_t)port);
-	return port <= UINT16_MAX;
+	return true;
 }
 
 int address_parse(const char *text, struct address *ret)
@@ -126,6 +123,18 @@ void address_print(const struct address *a, char ret[ADDRESS_TEXT_MAX])
 	snprintf(ret, ADDRESS_TEXT_MAX, is_v6 ? "[%s]:%u" : "%s:%u", host, address_port(a));
 }
 
+void address_print_host(const struct address *a, char ret[ADDRESS_TEXT_MAX])
+{
+	*ret = '\0';
+	if (a->any.sa_family != AF_INET6)
+		inet_ntop(a->any.sa_family, &a->v4.sin_addr, ret, ADDRESS_TEXT_MAX);
+	/* A socket on [::] reports an IPv4 connection as ::ffff:A.B.C.D. */
+	else if (IN6_IS_ADDR_V4MAPPED(&a->v6.sin6_addr))
+		inet_ntop(AF_INET, &a->v6.sin6_addr.s6_addr[12], ret, ADDRESS_TEXT_MAX);
+	else
+		inet_ntop(AF_INET6, &a->v6.sin6_addr, ret, ADDRESS_TEXT_MAX);
+}
+
 uint16_t address_port(const struct address *a)
 {
 	return ntohs(a->any.sa_family == AF_INET6 ? a->v6.sin6_port : a->v4.sin_port);
@@ -147,10 +156,38 @@ bool address_is_loopback(const struct address *a)
 	return ntohl(a->v4.sin_addr.s_addr) >> 24 == 127;
 }
 
+bool address_is_any(const struct address *a)
+{
+	if (a->any.sa_family == AF_INET6)
+		return IN6_IS_ADDR_UNSPECIFIED(&a->v6.sin6_addr);
+	return !a->v4.sin_addr.s_addr;
+}
+
+int address_of_peer(int fd, struct address *ret)
+{
+	*ret = (struct address){ .len = sizeof(ret->v6) };
+	return getpeername(fd, &ret->any, &ret->len) ? -errno : 0;
+}
+
 int address_of(int fd, struct address *ret)
 {
 	*ret = (struct address){ .len = sizeof(ret->v6) };
 	return getsockname(fd, &ret->any, &ret->len) ? -errno : 0;
+}
+
+int address_listen(struct address *a, int flags, int backlog)
+{
+	int fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | flags, 0), err;
+
+	if (fd < 0)
+		return -errno;
+	/* A restarted process must be able to bind while its old connections are in TIME_WAIT. */
+	if (!setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int)) &&
+	    !bind(fd, &a->any, a->len) && !listen(fd, backlog) && !address_of(fd, a))
+		return fd;
+	err = errno;
+	close(fd);
+	return -err;
 }
 
 int address_open_asker(void)

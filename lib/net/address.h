@@ -1,5 +1,5 @@
 /*
- * Broker addresses, and the owner of the other end of a local connection.
+ * The addresses of brokers and gateways, and the owner of the other end of a local connection.
  *
  * An address is numeric ("127.0.0.1:9093", "[::1]:9093" or "localhost:9093") or has a host name
  * ("broker1.example.com:9093"). resolver.h resolves host names.
@@ -48,12 +48,20 @@ int address_list_find(const struct address_list *list, const struct address *a);
 /* Parses a numeric address. Returns 0 or -EINVAL. */
 MUST_CHECK int address_parse(const char *text, struct address *ret);
 void address_print(const struct address *a, char ret[ADDRESS_TEXT_MAX]);
+/* Prints the IP address without a port or brackets. */
+void address_print_host(const struct address *a, char ret[ADDRESS_TEXT_MAX]);
 uint16_t address_port(const struct address *a);
 bool address_is_equal(const struct address *a, const struct address *b);
 bool address_is_loopback(const struct address *a);
+/* Whether this is the wildcard address (0.0.0.0 or ::). */
+bool address_is_any(const struct address *a);
 
-/* Gets a socket's local address. Returns 0 or a negative errno. */
+/* These get a socket's local or remote address. They return 0 or a negative errno. */
 MUST_CHECK int address_of(int fd, struct address *ret);
+MUST_CHECK int address_of_peer(int fd, struct address *ret);
+/* Returns a listening socket with these flags of socket(2), or a negative errno. Stores the bound
+ * address in *a. */
+MUST_CHECK int address_listen(struct address *a, int flags, int backlog);
 
 /*
  * Opens a sock_diag(7) socket for address_ask(). Returns a descriptor or a negative errno.

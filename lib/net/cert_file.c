@@ -33,18 +33,17 @@ static void describe(const X509 *cert, struct cert_expiry *c)
 	add_hosts(cert, c);
 }
 
-void cert_file_list(const char *path, bool is_authority, struct cert_list *list)
+/* Takes `in`, which may be NULL. */
+static void list_certs(BIO *in, const char *path, bool is_authority, struct cert_list *list)
 {
 	struct cert_expiry found[CERT_LIST_FILE_MAX + 1];
-	struct stat st;
-	FILE *f = !stat(path, &st) && S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
 	unsigned cnt = 0;
 
-	if (!f)
+	if (!in)
 		return;
 	/* The empty password prevents a prompt. */
-	for (X509 *cert;
-	     cnt < ARRAY_CNT(found) && (cert = PEM_read_X509_AUX(f, NULL, NULL, (char[]){ "" }));
+	for (X509 *cert; cnt < ARRAY_CNT(found) &&
+			 (cert = PEM_read_bio_X509_AUX(in, NULL, NULL, (char[]){ "" }));
 	     cnt++) {
 		cert_expiry_init(&found[cnt], path, cnt, is_authority);
 		describe(cert, &found[cnt]);
@@ -52,7 +51,25 @@ void cert_file_list(const char *path, bool is_authority, struct cert_list *list)
 	}
 	/* The end of the file leaves an error in the queue. */
 	ERR_clear_error();
-	fclose(f);
+	BIO_free(in);
 	for (unsigned i = 0; cnt <= CERT_LIST_FILE_MAX && i < cnt; i++)
 		cert_list_add(list, &found[i]);
+}
+
+void cert_file_list(const char *path, bool is_authority, struct cert_list *list)
+{
+	struct stat st;
+	FILE *f = !stat(path, &st) && S_ISREG(st.st_mode) ? fopen(path, "re") : NULL;
+
+	if (!f)
+		return;
+	list_certs(BIO_new_fp(f, BIO_NOCLOSE), path, is_authority, list);
+	fclose(f);
+}
+
+void cert_text_list(const struct buf *pem, const char *path, bool is_authority,
+		    struct cert_list *list)
+{
+	if (pem->len)
+		list_certs(BIO_new_mem_buf(pem->data, (int)pem->len), path, is_authority, list);
 }

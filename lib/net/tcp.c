@@ -12,7 +12,6 @@
 #include "lib/net/tcp_impl.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -551,18 +550,14 @@ static const struct net_ops tcp_ops = {
 	.free = tcp_free,
 };
 
-static int listen_at(struct tcp *t, const struct address *a)
+static int listen_at(struct tcp *t, struct address a)
 {
 	struct epoll_event ev = { .events = EPOLLIN };
-	int fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	int on = 1, r;
+	int fd = address_listen(&a, SOCK_NONBLOCK, BACKLOG), r;
 
 	if (fd < 0)
-		return -errno;
-	/* A restarted broker must be able to bind while its old connections are in TIME_WAIT. */
-	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) ||
-	    bind(fd, &a->any, a->len) || listen(fd, BACKLOG) ||
-	    epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, fd, &ev)) {
+		return fd;
+	if (epoll_ctl(t->epoll_fd, EPOLL_CTL_ADD, fd, &ev)) {
 		r = -errno;
 		close(fd);
 		return r;
@@ -603,7 +598,7 @@ int tcp_listen(struct tcp *t, const struct address_list *list, char ret_sentence
 	PRE(list->cnt && !t->listen_cnt);
 	for (unsigned i = 0; i < list->cnt; i++) {
 		address_print(&list->v[i], where);
-		r = listen_at(t, &list->v[i]);
+		r = listen_at(t, list->v[i]);
 		if (r && r != -EADDRNOTAVAIL && r != -EAFNOSUPPORT) {
 			close_listeners(t);
 			break;

@@ -13,7 +13,6 @@
 
 #include "lib/base/log.h"
 
-#include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
 

@@ -1,6 +1,7 @@
 #include "lib/net/tls.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/word_parse.h"
 #include "lib/net/cert_file.h"
 #include "lib/net/cert_scope.h"
 #include "lib/net/net.h"
@@ -10,7 +11,6 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +20,7 @@ enum { OWN, KEY, AUTHORITY, FILE_CNT };
 
 struct tls {
 	SSL_CTX *ctx;
-	char *path[FILE_CNT];
+	char path[FILE_CNT][PATH_MAX];
 	struct stat seen[FILE_CNT];
 	struct cert_list certs;
 	bool is_mount;
@@ -130,18 +130,6 @@ bool tls_refresh(struct tls *t, char ret_sentence[SENTENCE_MAX])
 	return true;
 }
 
-PRINTF_LIKE(3, 4) static int set_path(struct tls *t, unsigned which, const char *fmt, ...)
-{
-	char path[PATH_MAX];
-	va_list args;
-
-	va_start(args, fmt);
-	vsnprintf(path, sizeof(path), fmt, args);
-	va_end(args);
-	t->path[which] = strdup(path);
-	return t->path[which] ? 0 : -ENOMEM;
-}
-
 uint32_t tls_mount_node(const char *name)
 {
 	return NET_MOUNT_BIT | (uint32_t)hash_xxh3(name, strlen(name));
@@ -160,14 +148,11 @@ int tls_open(const char *dir, uint32_t node, const char *name, struct tls **ret,
 	snprintf(number, sizeof(number), "%u", node);
 	t->is_mount = name;
 	name = name ? name : number;
-	r = set_path(t, OWN, "%s/%s.pem", dir, name) || set_path(t, KEY, "%s/%s.key", dir, name) ||
-			    set_path(t, AUTHORITY, "%s/ca.pem", dir)
-		    ? -ENOMEM
-		    : 0;
-	if (!r) {
-		files_changed(t);
-		r = make_context(t, &t->ctx, ret_sentence);
-	}
+	snprintf(t->path[OWN], PATH_MAX, "%s/%s.pem", dir, name);
+	snprintf(t->path[KEY], PATH_MAX, "%s/%s.key", dir, name);
+	snprintf(t->path[AUTHORITY], PATH_MAX, "%s/ca.pem", dir);
+	files_changed(t);
+	r = make_context(t, &t->ctx, ret_sentence);
 	/* libssl may write to a closed socket, which would raise SIGPIPE. */
 	if (!r && sigaction(SIGPIPE, &ignore, NULL))
 		r = -errno;
@@ -183,8 +168,6 @@ void tls_free(struct tls *t)
 	if (!t)
 		return;
 	SSL_CTX_free(t->ctx);
-	for (unsigned i = 0; i < FILE_CNT; i++)
-		free(t->path[i]);
 	free(t);
 }
 
@@ -252,17 +235,14 @@ static uint32_t node_of(const struct tls_conn *c)
 {
 	const X509 *cert = SSL_get0_peer_certificate(c->ssl);
 	char name[65];
-	unsigned long node;
+	uint64_t node;
 
 	if (!cert || X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, name,
 					       sizeof(name)) <= 0)
 		return 0;
 	if ((*name >= 'a' && *name <= 'z') || (*name >= 'A' && *name <= 'Z'))
 		return tls_mount_node(name);
-	if (name[strspn(name, "0123456789")])
-		return 0;
-	node = strtoul(name, NULL, 10);
-	return node <= INT32_MAX ? (uint32_t)node : 0;
+	return !word_parse_uint(word_of(name), INT32_MAX, &node) ? (uint32_t)node : 0;
 }
 
 /* Returns false if the restriction is malformed, or if a broker has one. */
@@ -304,17 +284,14 @@ int tls_shake(struct tls_conn *c, bool *ret_sends, uint32_t *ret_node,
 	r = SSL_do_handshake(c->ssl);
 	if (r == 1) {
 		*ret_node = node_of(c);
-		if (*ret_node && cert_scope_bars_mounts(SSL_get0_peer_certificate(c->ssl))) {
-			sentence_refuse(ret_sentence,
-					"the peer's certificate " CERT_NO_MOUNT_REMEDY);
-			return -EACCES;
-		}
+		if (*ret_node && cert_scope_bars_mounts(SSL_get0_peer_certificate(c->ssl)))
+			return sentence_fail(ret_sentence, -EACCES,
+					     "the peer's certificate " CERT_NO_MOUNT_REMEDY);
 		if (*ret_node && load_scope(c, *ret_node))
 			return enable_buffering(c->ssl);
-		sentence_refuse(ret_sentence, "the peer's certificate %s",
-				*ret_node ? "has an invalid list of uids"
-					  : "does not identify a broker or a mount");
-		return -EACCES;
+		return sentence_fail(ret_sentence, -EACCES, "the peer's certificate %s",
+				     *ret_node ? "has an invalid list of uids"
+					       : "does not identify a broker or a mount");
 	}
 	r = ssl_errno(c, r, ret_sends);
 	if (r != -EPROTO)

@@ -35,20 +35,6 @@ bool files_is_change(const struct files_request *q)
 	return false;
 }
 
-static void put_text(struct buf *out, struct word w)
-{
-	PRE(w.len <= UINT16_MAX);
-	buf_put_le16(out, (uint16_t)w.len);
-	buf_put(out, w.text, w.len);
-}
-
-static struct word get_bytes(struct cursor *c, size_t len)
-{
-	const char *text = cur_get(c, len);
-
-	return (struct word){ text, text ? len : 0 };
-}
-
 void files_put_request_body(struct buf *out, const struct files_request *q)
 {
 	buf_put_u8(out, (uint8_t)q->op);
@@ -60,7 +46,7 @@ void files_put_request_body(struct buf *out, const struct files_request *q)
 	buf_put_le32(out, q->gid);
 	buf_put_le64(out, q->pos);
 	buf_put_le32(out, q->size);
-	put_text(out, q->path);
+	buf_put_word16(out, q->path);
 	buf_put(out, q->data.text, q->data.len);
 }
 
@@ -94,15 +80,15 @@ int files_get_request(const void *data, size_t len, struct files_request *ret)
 	cur_init(&c, data, len);
 	op = cur_get_u8(&c);
 	q.process = cur_get_le32(&c);
-	name = get_bytes(&c, sizeof(q.name));
+	name = cur_get_word(&c, sizeof(q.name));
 	q.flags = cur_get_le32(&c);
 	q.mode = cur_get_le32(&c);
 	q.uid = cur_get_le32(&c);
 	q.gid = cur_get_le32(&c);
 	q.pos = cur_get_le64(&c);
 	q.size = cur_get_le32(&c);
-	q.path = get_bytes(&c, cur_get_le16(&c));
-	q.data = get_bytes(&c, cur_left(&c));
+	q.path = cur_get_word(&c, cur_get_le16(&c));
+	q.data = cur_get_word(&c, cur_left(&c));
 	if (c.err || op >= FILES_OP_CNT)
 		return -EBADMSG;
 	q.op = (enum files_op)op;
@@ -120,7 +106,7 @@ void files_put_response_body(struct buf *out, const struct files_response *a)
 	buf_put_le32(out, a->mode);
 	buf_put_le32(out, a->uid);
 	buf_put_le32(out, a->gid);
-	put_text(out, a->message);
+	buf_put_word16(out, a->message);
 	buf_put(out, a->data.text, a->data.len);
 }
 
@@ -143,8 +129,8 @@ int files_get_response(const void *data, size_t len, struct files_response *ret)
 	a.mode = cur_get_le32(&c);
 	a.uid = cur_get_le32(&c);
 	a.gid = cur_get_le32(&c);
-	a.message = get_bytes(&c, cur_get_le16(&c));
-	a.data = get_bytes(&c, cur_left(&c));
+	a.message = cur_get_word(&c, cur_get_le16(&c));
+	a.data = cur_get_word(&c, cur_left(&c));
 	if (c.err || a.err > 0 || a.err < -ERRNO_MAX)
 		return -EBADMSG;
 	*ret = a;

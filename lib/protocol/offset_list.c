@@ -67,9 +67,9 @@ void offset_list_fini(struct offset_list *l)
 	buf_fini(&l->partition_array);
 }
 
-void offset_list_fail(struct offset_list *l, const struct listed_topic *t, int error)
+void offset_list_fail(struct offset_list *l, int error)
 {
-	for (size_t i = t ? t->first : 0; i < (t ? t->end : l->partition_cnt); i++)
+	for (size_t i = 0; i < l->partition_cnt; i++)
 		if (!l->partitions[i].error)
 			l->partitions[i].error = error;
 }

@@ -33,8 +33,8 @@ struct offset_list {
 /* Decodes the array of topics. The list borrows from the request. Errors are in q->in.err. */
 void in_offset_list(struct call *q, struct offset_list *ret);
 void offset_list_fini(struct offset_list *l);
-/* Sets the error of the topic's partitions that have none yet. NULL means every topic. */
-void offset_list_fail(struct offset_list *l, const struct listed_topic *t, int error);
+/* Sets the error of the partitions that have none yet. */
+void offset_list_fail(struct offset_list *l, int error);
 /* Writes the topic's name or ID, as in the request. */
 void out_listed_topic(struct call *q, const struct offset_list *l, const struct listed_topic *t);
 /* Writes the array of topics with the error of each partition. */

@@ -1,6 +1,7 @@
 #include "lib/protocol/place.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/word_parse.h"
 #include "lib/protocol/call.h"
 
 /* The base of the node IDs of unregistered gateways. */
@@ -35,14 +36,12 @@ bool place_is_address(struct word address)
 /* Removes the first entry from a list that is not empty. A malformed entry has no address. */
 static void take_listener(struct word *list, struct word *ret_name, struct word *ret_address)
 {
-	const char *comma = memchr(list->text, ',', list->len);
-	const char *end = comma ? comma : list->text + list->len;
-	const char *sign = memmem(list->text, (size_t)(end - list->text), "://", 3);
-	size_t len = (size_t)(end - list->text) + (comma != NULL);
+	struct word entry = word_take_item(list, ',');
+	const char *sign = memmem(entry.text, entry.len, "://", 3);
 
-	*ret_name = (struct word){ list->text, sign ? (size_t)(sign - list->text) : 0 };
-	*ret_address = sign ? (struct word){ sign + 3, (size_t)(end - sign - 3) } : word_of("");
-	*list = (struct word){ list->text + len, list->len - len };
+	*ret_name = (struct word){ entry.text, sign ? (size_t)(sign - entry.text) : 0 };
+	*ret_address =
+		sign ? (struct word){ sign + 3, entry.len - ret_name->len - 3 } : word_of("");
 }
 
 bool place_is_list(struct word list)

@@ -56,24 +56,11 @@ int gateway_report_decode(const void *data, size_t len, struct gateway_report *r
 	return 0;
 }
 
-static void put_file(struct buf *out, struct word text)
-{
-	buf_put_le32(out, (uint32_t)text.len);
-	buf_put(out, text.text, text.len);
-}
-
-static struct word get_file(struct cursor *c)
-{
-	size_t len = cur_get_le32(c);
-
-	return (struct word){ cur_get(c, len), len };
-}
-
 void gateway_status_encode(const struct gateway_status *s, struct buf *out)
 {
 	buf_put_le64(out, s->generation);
-	put_file(out, s->controller);
-	put_file(out, s->brokers);
+	buf_put_word32(out, s->controller);
+	buf_put_word32(out, s->brokers);
 }
 
 int gateway_status_decode(const void *data, size_t len, struct gateway_status *ret)
@@ -83,8 +70,8 @@ int gateway_status_decode(const void *data, size_t len, struct gateway_status *r
 
 	cur_init(&c, data, len);
 	s.generation = cur_get_le64(&c);
-	s.controller = get_file(&c);
-	s.brokers = get_file(&c);
+	s.controller = cur_get_word(&c, cur_get_le32(&c));
+	s.brokers = cur_get_word(&c, cur_get_le32(&c));
 	if (c.err)
 		return -EBADMSG;
 	*ret = s;

@@ -1,5 +1,7 @@
 #include "lib/protocol/text_file.h"
 
+#include "lib/base/word_parse.h"
+
 bool text_line(const struct buf *text, size_t *pos, struct word *ret)
 {
 	const char *begin = (const char *)text->data + *pos, *end;
@@ -11,6 +13,13 @@ bool text_line(const struct buf *text, size_t *pos, struct word *ret)
 	ret->len = end ? (size_t)(end - begin) : text->len - *pos;
 	*pos += ret->len + 1;
 	return true;
+}
+
+struct word text_first_line(const struct buf *text)
+{
+	struct word all = word_of_buf(text);
+
+	return word_take_item(&all, '\n');
 }
 
 bool text_word(struct word *line, struct word *ret)
@@ -70,14 +79,10 @@ struct word text_setting(const struct buf *text, const char *name)
 
 uint64_t word_uint(struct word w)
 {
-	uint64_t v = 0;
+	uint64_t value = 0;
 
-	for (size_t i = 0; i < w.len; i++) {
-		if (w.text[i] < '0' || w.text[i] > '9')
-			return 0;
-		v = v * 10 + (uint64_t)(w.text[i] - '0');
-	}
-	return v;
+	word_parse_uint(w, UINT64_MAX, &value);
+	return value;
 }
 
 bool word_is_int(struct word w)

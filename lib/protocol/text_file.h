@@ -10,6 +10,8 @@
 
 /* Gets the line at *pos without its newline and advances *pos. Returns false at the end. */
 bool text_line(const struct buf *text, size_t *pos, struct word *ret);
+/* The first line, which is empty if the text is. */
+struct word text_first_line(const struct buf *text);
 /* Removes the first word from a line and stores it in *ret. Returns false at the end. */
 bool text_word(struct word *line, struct word *ret);
 /* Splits `name=value`. Without a '=', the whole word is the name. */

@@ -1,19 +1,5 @@
 #include "lib/protocol/thin.h"
 
-static void put_bytes(struct buf *out, struct word w)
-{
-	buf_put_le32(out, (uint32_t)w.len);
-	buf_put(out, w.text, w.len);
-}
-
-static struct word get_bytes(struct cursor *c)
-{
-	const size_t len = cur_get_le32(c);
-	const char *text = cur_get(c, len);
-
-	return (struct word){ text, text ? len : 0 };
-}
-
 void thin_put_request(struct buf *out, const struct thin_request *q)
 {
 	const struct thin_caller *who = &q->caller;
@@ -31,7 +17,7 @@ void thin_put_request(struct buf *out, const struct thin_request *q)
 		buf_put_le32(out, who->ancestors[i]);
 	buf_put_le32(out, q->file_flags);
 	buf_put_le32(out, q->hints);
-	put_bytes(out, q->extra);
+	buf_put_word32(out, q->extra);
 	files_put_request_body(out, &q->base);
 	socket_frame_end(out, start);
 }
@@ -110,7 +96,7 @@ int thin_get_request(const void *data, size_t len, struct thin_request *ret)
 	ret->op = (enum thin_op)(op - THIN_EXTENDED);
 	ret->file_flags = cur_get_le32(&c);
 	ret->hints = cur_get_le32(&c);
-	ret->extra = get_bytes(&c);
+	ret->extra = cur_get_word(&c, cur_get_le32(&c));
 	len = cur_left(&c);
 	if (c.err || files_get_request(cur_get(&c, len), len, &ret->base))
 		return -EBADMSG;
@@ -129,7 +115,7 @@ void thin_put_response(struct buf *out, const struct thin_response *a)
 	buf_put_u8(out, (uint8_t)a->recovery);
 	buf_put_le32(out, a->held_len);
 	buf_put_le64(out, a->frontier);
-	put_bytes(out, a->state);
+	buf_put_word32(out, a->state);
 	files_put_response_body(out, &a->base);
 	socket_frame_end(out, start);
 }
@@ -148,7 +134,7 @@ int thin_get_response(const void *data, size_t len, struct thin_response *ret)
 	recovery = cur_get_u8(&c);
 	ret->held_len = cur_get_le32(&c);
 	ret->frontier = cur_get_le64(&c);
-	ret->state = get_bytes(&c);
+	ret->state = cur_get_word(&c, cur_get_le32(&c));
 	if (c.err || recovery >= THIN_RECOVERY_CNT || ret->state.len > (size_t)THIN_STATE_MAX)
 		return -EBADMSG;
 	ret->recovery = (enum thin_recovery)recovery;

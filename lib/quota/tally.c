@@ -1,7 +1,6 @@
 #include "lib/quota/tally.h"
 
 #include "lib/base/array.h"
-#include "lib/base/fund.h"
 
 #include <stdlib.h>
 #include <string.h>

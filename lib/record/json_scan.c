@@ -2,6 +2,7 @@
 
 #include "lib/base/hash.h"
 #include "lib/base/hex.h"
+#include "lib/base/sort.h"
 #include "lib/base/utf8.h"
 #include "lib/base/word_parse.h"
 
@@ -221,17 +222,10 @@ static inline const uint8_t *scan_word(struct lexer *s, const uint8_t *p, const 
 	return fail(s, "invalid literal; expected null, true or false");
 }
 
-static int compare_hashes(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
 static bool are_distinct(uint64_t *names, size_t cnt)
 {
 	if (cnt > PAIRWISE_MAX)
-		qsort(names, cnt, sizeof(*names), compare_hashes);
+		qsort(names, cnt, sizeof(*names), order_u64);
 	for (size_t i = 1; i < cnt; i++) {
 		for (size_t k = cnt > PAIRWISE_MAX ? i - 1 : 0; k < i; k++) {
 			if (names[k] == names[i])
@@ -488,17 +482,57 @@ bool scan_is(const struct scan_value *string, const char *word)
 
 bool scan_uint(const struct scan_value *number, uint64_t max, uint64_t *ret)
 {
-	uint64_t v = 0;
+	return number->type == SCAN_NUMBER &&
+	       !word_parse_uint((struct word){ number->text, number->len }, max, ret);
+}
 
-	if (number->type != SCAN_NUMBER)
-		return false;
-	for (size_t i = 0; i < number->len; i++) {
-		unsigned digit = (unsigned)(number->text[i] - '0');
+bool scan_is_number(const char *text, size_t len)
+{
+	struct scan_value v;
+	struct scan s;
 
-		if (digit > 9 || digit > max || v > (max - digit) / 10)
-			return false;
-		v = v * 10 + digit;
+	scan_init(&s, text, len);
+	return scan_value(&s, &v) && v.type == SCAN_NUMBER && v.len == len;
+}
+
+bool scan_find(struct scan *s, const char *name)
+{
+	struct scan_value found, value;
+
+	while (scan_member(s, &found)) {
+		if (scan_is(&found, name))
+			return true;
+		scan_value(s, &value);
 	}
-	*ret = v;
+	return false;
+}
+
+bool scan_fields(struct scan *s, const char *const *names, size_t cnt, const char *if_unknown,
+		 struct scan_value *ret)
+{
+	struct scan_value name, value;
+
+	memset(ret, 0, cnt * sizeof(*ret));
+	scan_open(s, '{');
+	while (scan_member(s, &name) && scan_value(s, &value)) {
+		size_t i = 0;
+
+		while (i < cnt && !scan_is(&name, names[i]))
+			i++;
+		if (i == cnt)
+			return scan_fail(s, if_unknown);
+		ret[i] = value;
+	}
+	return !s->why;
+}
+
+bool scan_text(struct scan *s, const char *if_not, struct buf *out)
+{
+	struct scan_value value;
+
+	buf_reset(out);
+	if (!scan_value(s, &value) || value.type != SCAN_STRING)
+		return scan_fail(s, if_not);
+	scan_decode(&value, out);
 	return true;
 }

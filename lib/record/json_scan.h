@@ -70,6 +70,15 @@ bool scan_open(struct scan *s, char bracket);
 /* Reads the next field name of an object. The caller must then read the value. Returns false at the
  * end of the object. */
 bool scan_member(struct scan *s, struct scan_value *ret_name);
+/* Skips fields up to the next one with this name. The caller must then read its value. */
+bool scan_find(struct scan *s, const char *name);
+/* Reads an object whose fields have these cnt names, and fails with `if_unknown` for any other. A
+ * missing field has the type SCAN_NULL. */
+bool scan_fields(struct scan *s, const char *const *names, size_t cnt, const char *if_unknown,
+		 struct scan_value *ret);
+/* Reads a string, whose bytes replace the contents of `out`. Fails with `if_not` for another type.
+ */
+bool scan_text(struct scan *s, const char *if_not, struct buf *out);
 /* Whether an array has another element. If so, the caller must read it. */
 bool scan_element(struct scan *s);
 /* Whether the whole text was exactly one valid value. */
@@ -83,6 +92,8 @@ bool scan_fail(struct scan *s, const char *why);
 void scan_decode(const struct scan_value *string, struct buf *out);
 /* Whether the value is a string that equals word after decoding. */
 bool scan_is(const struct scan_value *string, const char *word);
+/* Whether the text is exactly one number. */
+bool scan_is_number(const char *text, size_t len);
 /* Parses an integer from 0 to max. */
 bool scan_uint(const struct scan_value *number, uint64_t max, uint64_t *ret);
 

@@ -2,6 +2,7 @@
 
 #include "lib/base/array.h"
 #include "lib/base/utf8.h"
+#include "lib/base/word_parse.h"
 #include "lib/record/json.h"
 #include "lib/record/json_scan.h"
 
@@ -120,9 +121,17 @@ uint32_t json_tree_find(const struct json_tree *t, uint32_t object, const char *
 	return found;
 }
 
+struct word json_tree_field(const struct json_tree *t, const char *name, enum json_type type)
+{
+	const struct json_node *n = &t->nodes[json_tree_find(t, 0, name)];
+
+	return n != t->nodes && n->type == type ? (struct word){ n->text, n->len } : word_of(NULL);
+}
+
 uint32_t json_tree_child(const struct json_tree *t, uint32_t at, const char *name, size_t len)
 {
-	uint32_t end = t->nodes[at].next, idx = 0;
+	uint32_t end = t->nodes[at].next;
+	uint64_t idx;
 
 	if (t->nodes[at].type == JSON_OBJECT) {
 		for (at++; at < end; at = t->nodes[at + 1].next)
@@ -130,13 +139,9 @@ uint32_t json_tree_child(const struct json_tree *t, uint32_t at, const char *nam
 				return at + 1;
 		return 0;
 	}
-	if (t->nodes[at].type != JSON_ARRAY || !len || len > 9)
+	if (t->nodes[at].type != JSON_ARRAY || len > 9 ||
+	    word_parse_uint((struct word){ name, len }, UINT32_MAX, &idx))
 		return 0;
-	for (size_t i = 0; i < len; i++) {
-		if (name[i] < '0' || name[i] > '9')
-			return 0;
-		idx = idx * 10 + (uint32_t)(name[i] - '0');
-	}
 	for (at++; at < end && idx--;)
 		at = t->nodes[at].next;
 	return at < end ? at : 0;

@@ -15,6 +15,7 @@
 
 #include "lib/base/buf.h"
 #include "lib/base/sentence.h"
+#include "lib/base/word.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -57,10 +58,18 @@ MUST_CHECK int json_tree_parse(struct json_tree *t, const void *text, size_t len
 void json_tree_fini(struct json_tree *t);
 /* Returns the value of the named field, or 0 if there is none. The last duplicate wins. */
 uint32_t json_tree_find(const struct json_tree *t, uint32_t object, const char *name);
+/* The text of a field of the root, or a word with a NULL text unless the field has this type. */
+struct word json_tree_field(const struct json_tree *t, const char *name, enum json_type type);
 /* Returns the child that one segment of a JSON pointer selects, or 0 if there is none. */
 uint32_t json_tree_child(const struct json_tree *t, uint32_t at, const char *name, size_t len);
 /* Whether the node is a string equal to `text`. */
 bool json_node_is(const struct json_node *n, const char *text);
+/* Orders two strings or numbers by their bytes. */
+static inline int json_node_compare(const struct json_node *a, const struct json_node *b)
+{
+	return word_compare((struct word){ a->text, a->len }, (struct word){ b->text, b->len });
+}
+
 /* Size of a path buffer. Longer paths are truncated. */
 #define JSON_PATH_LEN 160
 /* Writes the path of a node, such as "/items/0/price". The path of the root is "". */

@@ -1,6 +1,7 @@
 /*
  * Writes records in the json format (json.h) and in the jsonl format (jsonl.h).
  */
+#include "lib/base/sort.h"
 #include "lib/record/json_impl.h"
 
 #include "lib/base/hash.h"
@@ -52,13 +53,6 @@ static bool header_next(struct cursor *c, struct header *h)
 	       !record_header_next(c, &h->name, &h->name_len, &h->value, &h->value_len);
 }
 
-static int compare_u64(const void *a, const void *b)
-{
-	uint64_t x = le64_load(a), y = le64_load(b);
-
-	return (x > y) - (x < y);
-}
-
 /* Names are compared in pairs up to this many headers, and by sorted hashes beyond that. */
 #define PAIRWISE_MAX 16
 
@@ -89,9 +83,9 @@ int json_names_are_distinct(const uint8_t *headers, size_t len)
 	if (buf_err(&hashes)) {
 		ret = buf_err(&hashes);
 	} else {
-		qsort(hashes.data, cnt, 8, compare_u64);
+		qsort(hashes.data, cnt, 8, order_u64);
 		for (size_t i = 1; i < cnt && ret; i++)
-			ret = compare_u64(hashes.data + i * 8 - 8, hashes.data + i * 8) != 0;
+			ret = order_u64(hashes.data + i * 8 - 8, hashes.data + i * 8) != 0;
 	}
 	buf_fini(&hashes);
 	return ret;

@@ -5,8 +5,6 @@
 #include "lib/base/buf.h"
 #include "lib/base/word.h"
 
-/* Takes the text before the next comma, and the comma. */
-struct word scram_take_field(struct word *rest);
 /* The value of KEY=VALUE. It is empty if the field has another key. */
 struct word scram_value_of(struct word field, char key);
 

@@ -17,11 +17,6 @@ struct writer {
 
 static void put_node(struct writer w, uint32_t at, enum role role);
 
-static bool is_same_text(const struct json_node *a, const struct json_node *b)
-{
-	return a->len == b->len && (!a->len || !memcmp(a->text, b->text, a->len));
-}
-
 /* Splits "a.b.C". A name without a dot leaves *space as it is. */
 static struct json_node split_name(const struct json_node *n, struct json_node *space)
 {
@@ -43,7 +38,7 @@ static void put_name(const struct writer *w, const struct json_node *n, struct j
 	struct json_node name = split_name(n, space);
 	bool is_inherited = space->text == w->space.text && space->len == w->space.len;
 
-	if (!is_inherited && !is_same_text(space, &w->space)) {
+	if (!is_inherited && json_node_compare(space, &w->space)) {
 		json_put_string(w->out, space->text, space->len);
 		buf_put_str(w->out, ".");
 	}

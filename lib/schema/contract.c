@@ -5,6 +5,7 @@
 #include "lib/schema/contract.h"
 
 #include "lib/base/limits.h"
+#include "lib/base/word_parse.h"
 #include "lib/record/json_text.h"
 #include "lib/schema/plain.h"
 
@@ -69,19 +70,11 @@ static void reject(struct writer *w, uint32_t at, const char *expected)
 /* Returns 0 unless the text is a version number without leading zeros. */
 static uint32_t version_of(const char *text, size_t len)
 {
-	uint32_t version = 0;
+	uint64_t version;
 
-	for (size_t i = 0; i < len; i++) {
-		if (text[i] < (i ? '0' : '1') || text[i] > '9' || version > SCHEMA_VERSION_MAX)
-			return 0;
-		version = version * 10 + (uint32_t)(text[i] - '0');
-	}
-	return version <= SCHEMA_VERSION_MAX ? version : 0;
-}
-
-static bool is_same_text(const struct json_node *a, const struct json_node *b)
-{
-	return a->len == b->len && (!a->len || !memcmp(a->text, b->text, a->len));
+	if (word_parse_canonical((struct word){ text, len }, SCHEMA_VERSION_MAX, &version))
+		return 0;
+	return (uint32_t)version;
 }
 
 /* Sorts the names of an object or the strings of an array, and keeps the last of equal ones. The
@@ -104,7 +97,7 @@ static const struct json_node **sort_children(struct writer *w, uint32_t at)
 	}
 	qsort(list, cnt, sizeof(struct json_node *), plain_compare_keys);
 	for (uint32_t i = 0; i < cnt; i++)
-		if (i + 1 == cnt || !is_same_text(list[i], list[i + 1]))
+		if (i + 1 == cnt || json_node_compare(list[i], list[i + 1]))
 			list[unique_cnt++] = list[i];
 	list[unique_cnt] = NULL;
 	return list;
@@ -263,14 +256,13 @@ static int convert(struct writer *w, struct contract *ret, char ret_message[SENT
 		return buf_err(w->out);
 	if (w->expected) {
 		json_tree_path(&w->tree, w->invalid, path);
-		sentence_refuse(ret_message, "contract%s: expected %s", path, w->expected);
-		return -EBADMSG;
+		return sentence_fail(ret_message, -EBADMSG, "contract%s: expected %s", path,
+				     w->expected);
 	}
-	if (w->out->len + FRAME_LEN > SCHEMA_CONTRACT_MAX) {
-		sentence_refuse(ret_message, "metadata and ruleSet are limited to %u bytes",
-				SCHEMA_CONTRACT_MAX);
-		return -EMSGSIZE;
-	}
+	if (w->out->len + FRAME_LEN > SCHEMA_CONTRACT_MAX)
+		return sentence_fail(ret_message, -EMSGSIZE,
+				     "metadata and ruleSet are limited to %u bytes",
+				     SCHEMA_CONTRACT_MAX);
 	text = w->out->len ? (const char *)w->out->data : "";
 	*ret = (struct contract){
 		.metadata = { has_metadata ? text : NULL, split },

@@ -63,13 +63,6 @@ void plain_put_u64(struct buf *out, uint64_t v)
 	out->len += cnt;
 }
 
-void plain_put_i64(struct buf *out, int64_t v)
-{
-	if (v < 0)
-		plain_put(out, "-", 1);
-	plain_put_u64(out, v < 0 ? -(uint64_t)v : (uint64_t)v);
-}
-
 /*
  * Writes mantissa / 2^shift with the fewest digits that identify it (Steele and White's free-format
  * algorithm). All quantities are scaled by four, so that the distances to the midpoints between
@@ -255,9 +248,9 @@ int plain_compare_keys(const void *a, const void *b)
 {
 	const struct json_node *x = *(const struct json_node *const *)a;
 	const struct json_node *y = *(const struct json_node *const *)b;
-	int r = memcmp(x->text, y->text, MIN(x->len, y->len));
+	int r = json_node_compare(x, y);
 
-	return r ? r : x->len != y->len ? (x->len > y->len) - (x->len < y->len) : (x > y) - (x < y);
+	return r ? r : (x > y) - (x < y);
 }
 
 /* A field whose name has lost its type is skipped. */
@@ -304,8 +297,7 @@ static int mark_repeats(struct json_tree *t)
 			keys[cnt++] = &t->nodes[i];
 		qsort(keys, cnt, sizeof(struct json_node *), plain_compare_keys);
 		for (uint32_t i = 1; i < cnt; i++)
-			if (keys[i - 1]->len == keys[i]->len &&
-			    !memcmp(keys[i - 1]->text, keys[i]->text, keys[i]->len))
+			if (!json_node_compare(keys[i - 1], keys[i]))
 				keys[i - 1]->type = JSON_NULL;
 	}
 	free(keys);

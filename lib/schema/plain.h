@@ -62,7 +62,6 @@ static inline uint64_t zigzag_encode(int64_t v)
 void varint_put(struct buf *out, uint64_t v);
 
 void plain_put_u64(struct buf *out, uint64_t v);
-void plain_put_i64(struct buf *out, int64_t v);
 /* Writes digits that read back as the same float or double. NaN and infinities become null. */
 void plain_put_real(struct buf *out, double v, bool is_float);
 /* Writes a big-endian two's complement number, divided by 10 to the power of scale. Returns false

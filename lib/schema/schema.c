@@ -11,7 +11,6 @@
 #include "lib/schema/steps.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -248,10 +247,8 @@ static int check(struct schema *s, const void *value, size_t len, bool packed,
 	uint64_t start = left.steps + left.work, mode = packed ? 1 : out ? 2 : 0;
 	int r;
 
-	if (was_rejected(&s->rejection, value, len, mode)) {
-		sentence_refuse(ret_sentence, "%s", s->rejection.message);
-		return -EBADMSG;
-	}
+	if (was_rejected(&s->rejection, value, len, mode))
+		return sentence_fail(ret_sentence, -EBADMSG, "%s", s->rejection.message);
 	if (packed && s->avro)
 		r = avro_check_bytes(s->avro, value, len, &left.steps, ret_sentence);
 	else if (packed && s->proto)
@@ -357,19 +354,16 @@ int schema_may_follow(const struct schema *new_one, const struct schema *old, ui
 	unsigned wanted = compatibility - (is_all ? COMPATIBILITY_BACKWARD_ALL - 1 : 0);
 	char why[SENTENCE_MAX];
 
-	if (wanted & COMPATIBILITY_BACKWARD && schema_reads(new_one, old, left, why)) {
-		sentence_refuse(ret_sentence,
-				"the new schema is not backward compatible with version %u: %.200s",
-				version, why);
-		return -EPERM;
-	}
-	if (wanted & COMPATIBILITY_FORWARD && schema_reads(old, new_one, left, why)) {
-		sentence_refuse(
-			ret_sentence,
+	if (wanted & COMPATIBILITY_BACKWARD && schema_reads(new_one, old, left, why))
+		return sentence_fail(
+			ret_sentence, -EPERM,
+			"the new schema is not backward compatible with version %u: %.200s",
+			version, why);
+	if (wanted & COMPATIBILITY_FORWARD && schema_reads(old, new_one, left, why))
+		return sentence_fail(
+			ret_sentence, -EPERM,
 			"the new schema is not forward compatible with version %u: in %u, %.200s",
 			version, version, why);
-		return -EPERM;
-	}
 	return 0;
 }
 

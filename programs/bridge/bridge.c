@@ -1,5 +1,7 @@
 /* The bridge's thread. It connects only while a channel waits, and owns everything that is neither
  * atomic nor guarded by the lock. */
+#include "lib/base/clock.h"
+#include "lib/io/thread.h"
 #include "programs/bridge/bridge_impl.h"
 
 #include "lib/base/time/backoff.h"
@@ -11,7 +13,6 @@
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -129,7 +130,7 @@ int64_t bridge_probe_ms(struct bridge *b)
 
 	b->wants_ping = true;
 	wake(b);
-	return asked_ms ? transport_now_ms() - asked_ms : 0;
+	return asked_ms ? clock_read_ms(CLOCK_BOOTTIME) - asked_ms : 0;
 }
 
 /* ---- The connection ---- */
@@ -191,7 +192,7 @@ static void serve(struct bridge *b)
 					     .receive = transport_receive,
 					     .transmit = transport_transmit };
 	const struct buf *header = &b->login.authorization;
-	int64_t refreshed_ms = transport_now_ms(), sent_ms = refreshed_ms;
+	int64_t refreshed_ms = clock_read_ms(CLOCK_BOOTTIME), sent_ms = refreshed_ms;
 	struct mux *m = mux_new(&options);
 	int err = 0;
 
@@ -202,14 +203,14 @@ static void serve(struct bridge *b)
 		if (is_woken)
 			take_requests(b, m);
 		err = b->must_quit ? -ESHUTDOWN : mux_step(m, REFRESH_MS);
-		now_ms = transport_now_ms();
+		now_ms = clock_read_ms(CLOCK_BOOTTIME);
 		unanswered_ms = mux_unanswered_ms(m);
 		b->asked_ms = unanswered_ms ? now_ms - unanswered_ms : 0;
 		if (err || !b->login.secret_file || now_ms - refreshed_ms < REFRESH_MS)
 			continue;
 		refreshed_ms = now_ms;
 		if (bridge_login_refresh(&b->login) || now_ms - sent_ms >= LOGIN_MS) {
-			err = mux_login(m, (struct word){ (char *)header->data, header->len });
+			err = mux_login(m, word_of_buf(header));
 			sent_ms = now_ms;
 		}
 	}
@@ -225,7 +226,7 @@ static void *run(void *bridge)
 	int64_t delay_ms = 0;
 
 	while (await_channel(b)) {
-		int64_t start_ms = transport_now_ms(), left_ms;
+		int64_t start_ms = clock_read_ms(CLOCK_BOOTTIME), left_ms;
 
 		b->asked_ms = start_ms;
 		if (dial_round(b)) {
@@ -234,7 +235,7 @@ static void *run(void *bridge)
 		}
 		b->asked_ms = 0;
 		delay_ms = backoff_next_ms(delay_ms, BACKOFF_SHORT_MS, BACKOFF_LONG_MS);
-		left_ms = start_ms + delay_ms - transport_now_ms();
+		left_ms = start_ms + delay_ms - clock_read_ms(CLOCK_BOOTTIME);
 		poll(&(struct pollfd){ b->transport.quit_fd, POLLIN, 0 }, 1, (int)MAX(left_ms, 0));
 	}
 	return NULL;
@@ -254,13 +255,8 @@ static bool set_up_tls(struct bridge *b, struct refusal *r)
 
 static bool start_thread(struct bridge *b, struct refusal *r)
 {
-	sigset_t all, old;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	b->has_thread = b->wake_fd >= 0 && b->transport.quit_fd >= 0 &&
-			!pthread_create(&b->thread, NULL, run, b);
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	b->has_thread =
+		b->wake_fd >= 0 && b->transport.quit_fd >= 0 && !thread_start(&b->thread, run, b);
 	return b->has_thread || refuse(r, ENOMEM, "not enough resources to start");
 }
 
@@ -299,7 +295,7 @@ void bridge_free(struct bridge *b)
 	if (b->transport.quit_fd >= 0)
 		close(b->transport.quit_fd);
 	SSL_CTX_free(b->tls);
-	bridge_login_fini(&b->login);
+	buf_erase(&b->login.authorization);
 	buf_fini(&b->urls);
 	buf_fini(&b->waiting);
 	free(b);

@@ -32,7 +32,6 @@ struct bridge_login {
 
 MUST_CHECK bool bridge_login_init(struct bridge_login *l, const struct bridge_options *o,
 				  struct refusal *r);
-void bridge_login_fini(struct bridge_login *l);
 /* Reads the secret again, and returns whether it has changed. A file that is missing, empty or
  * invalid changes nothing, because it may be in the middle of a rotation. */
 bool bridge_login_refresh(struct bridge_login *l);
@@ -49,8 +48,6 @@ struct transport {
 	int64_t deadline_ms;
 };
 
-/* A monotonic time that includes suspensions. */
-int64_t transport_now_ms(void);
 /* Loads the certificates, and replaces *tls on success. */
 bool transport_load_tls(const struct bridge_options *o, SSL_CTX **tls, struct refusal *r);
 /* The caller closes the transport even after a failure. */

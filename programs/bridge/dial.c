@@ -1,4 +1,5 @@
 /* The client's side of the WebSocket handshake (RFC 6455, section 4.1). */
+#include "lib/base/clock.h"
 #include "programs/bridge/bridge_impl.h"
 
 #include "lib/protocol/thin.h"
@@ -10,7 +11,6 @@
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <stdio.h>
-#include <strings.h>
 #include <sys/random.h>
 
 /* The time for one address, from connect() to the end of the response. */
@@ -108,7 +108,6 @@ static struct word find_header(const char *headers, const char *start)
 static void receive_detail(struct transport *t, const char *headers, struct buf *out)
 {
 	uint64_t len = word_uint(find_header(headers, "\nContent-Length:"));
-	struct scan_value name, value;
 	char body[RESPONSE_MAX] = "";
 	struct scan s;
 
@@ -116,9 +115,8 @@ static void receive_detail(struct transport *t, const char *headers, struct buf 
 		return;
 	scan_init(&s, body, len);
 	scan_open(&s, '{');
-	while (scan_member(&s, &name) && scan_value(&s, &value))
-		if (scan_is(&name, "detail") && value.type == SCAN_STRING)
-			scan_decode(&value, out);
+	if (scan_find(&s, "detail"))
+		scan_text(&s, "expected a string", out);
 	for (size_t i = 0; i < out->len; i++)
 		if (iscntrl(out->data[i]))
 			out->data[i] = ' ';
@@ -185,7 +183,7 @@ bool bridge_dial(struct transport *t, const struct bridge_url *url, SSL_CTX *tls
 		struct refusal failure = { 0 };
 		bool is_open;
 
-		t->deadline_ms = transport_now_ms() + DIAL_MS;
+		t->deadline_ms = clock_read_ms(CLOCK_BOOTTIME) + DIAL_MS;
 		is_open = transport_open(t, url, a, tls, &failure);
 		good = is_open && upgrade(t, url, login, &failure);
 		if (!good)

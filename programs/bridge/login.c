@@ -1,4 +1,5 @@
 /* Builds the Authorization header from options, variables and files. */
+#include "lib/record/base64.h"
 #include "programs/bridge/bridge_impl.h"
 
 #include "lib/base/word_parse.h"
@@ -7,7 +8,6 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -23,13 +23,6 @@ const char *bridge_urls(const struct bridge_options *o)
 	return o->urls ?: variable("TOPICFS_URL");
 }
 
-static void erase(struct buf *secret)
-{
-	if (secret->data)
-		explicit_bzero(secret->data, secret->cap);
-	buf_fini(secret);
-}
-
 static void put_basic(struct buf *out, const char *user, struct word password)
 {
 	struct buf pair = { 0 };
@@ -38,9 +31,9 @@ static void put_basic(struct buf *out, const char *user, struct word password)
 	buf_put_str(out, "Basic ");
 	if (buf_err(&pair))
 		out->err = -ENOMEM;
-	else if (!buf_reserve(out, 2 * pair.len + 4))
-		out->len += (size_t)EVP_EncodeBlock(out->data + out->len, pair.data, (int)pair.len);
-	erase(&pair);
+	else
+		base64_put(out, pair.data, pair.len);
+	buf_erase(&pair);
 }
 
 /* The secret is a password if there is a user. A password may start or end with a space. */
@@ -68,11 +61,10 @@ static bool read_header(struct buf *out, const char *user, const char *path, str
 {
 	struct buf text = { 0 };
 	int err = secret_file_read(path, &text);
-	bool good =
-		err ? refuse(r, EINVAL, "cannot read %s: %s", path, strerror(-err))
-		    : put_header(out, user, (struct word){ (char *)text.data, text.len }, path, r);
+	bool good = err ? refuse(r, EINVAL, "cannot read %s: %s", path, strerror(-err))
+			: put_header(out, user, word_of_buf(&text), path, r);
 
-	erase(&text);
+	buf_erase(&text);
 	return good;
 }
 
@@ -131,21 +123,15 @@ bool bridge_login_init(struct bridge_login *l, const struct bridge_options *o, s
 	return !token || put_header(&l->authorization, NULL, word_of(token), "TOPICFS_TOKEN", r);
 }
 
-void bridge_login_fini(struct bridge_login *l)
-{
-	erase(&l->authorization);
-}
-
 bool bridge_login_refresh(struct bridge_login *l)
 {
 	struct buf next = { 0 }, *last = &l->authorization;
 	bool has_changed =
 		l->secret_file &&
 		read_header(&next, l->options.user, l->secret_file, &(struct refusal){ 0 }) &&
-		word_compare((struct word){ (char *)next.data, next.len },
-			     (struct word){ (char *)last->data, last->len });
+		word_compare(word_of_buf(&next), word_of_buf(last));
 
-	erase(has_changed ? last : &next);
+	buf_erase(has_changed ? last : &next);
 	if (has_changed)
 		*last = next;
 	return has_changed;

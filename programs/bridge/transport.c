@@ -1,29 +1,17 @@
 /* The connection below the WebSocket. Its thread blocks SIGPIPE, which OpenSSL could raise. */
+#include "lib/base/clock.h"
+#include "lib/net/address.h"
+#include "lib/net/tls_client.h"
 #include "programs/bridge/bridge_impl.h"
 
 #include "lib/io/bundle.h"
-#include "programs/client/endpoint.h"
 
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
-#include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 #include <poll.h>
-#include <time.h>
 #include <unistd.h>
-
-/* One system call reads several TLS records. */
-#define READ_AHEAD_LEN 131072U
-
-int64_t transport_now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 static const char *tls_reason(void)
 {
@@ -71,15 +59,7 @@ bool transport_load_tls(const struct bridge_options *o, SSL_CTX **tls, struct re
 		SSL_CTX_free(ctx);
 		return false;
 	}
-	SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
-	/* Frames have lengths, so a truncation is noticed without close_notify. */
-	SSL_CTX_set_options(ctx, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
-	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-	SSL_CTX_set_read_ahead(ctx, 1);
-	SSL_CTX_set_default_read_buffer_len(ctx, READ_AHEAD_LEN);
-	/* As in curl, an intermediate certificate can be the trust anchor. */
-	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
+	tls_client_configure(ctx);
 	SSL_CTX_free(*tls);
 	*tls = ctx;
 	return true;
@@ -149,7 +129,7 @@ static bool refuse_tls(const struct transport *t, struct refusal *r)
 bool transport_wait(struct transport *t, ssize_t result, struct refusal *r)
 {
 	struct pollfd p[] = { { t->fd, t->events, 0 }, { t->quit_fd, POLLIN, 0 } };
-	int64_t left_ms = t->deadline_ms - transport_now_ms();
+	int64_t left_ms = t->deadline_ms - clock_read_ms(CLOCK_BOOTTIME);
 
 	if (result == -EPROTO && t->ssl)
 		return refuse_tls(t, r);
@@ -159,19 +139,12 @@ bool transport_wait(struct transport *t, ssize_t result, struct refusal *r)
 	       refuse(r, EHOSTUNREACH, "the gateway does not respond");
 }
 
-static bool expect_host(SSL *ssl, const char *host)
-{
-	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-	return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1 ||
-	       (SSL_set_tlsext_host_name(ssl, host) == 1 && SSL_set1_host(ssl, host) == 1);
-}
-
 static bool start_tls(struct transport *t, SSL_CTX *tls, const char *host, struct refusal *r)
 {
 	int result;
 
 	t->ssl = SSL_new(tls);
-	if (!t->ssl || SSL_set_fd(t->ssl, t->fd) != 1 || !expect_host(t->ssl, host))
+	if (!t->ssl || SSL_set_fd(t->ssl, t->fd) != 1 || !tls_client_set_host(t->ssl, host, true))
 		return refuse(r, EHOSTUNREACH, "cannot set up TLS: %s", tls_reason());
 	do {
 		ERR_clear_error();
@@ -183,11 +156,11 @@ static bool start_tls(struct transport *t, SSL_CTX *tls, const char *host, struc
 bool transport_open(struct transport *t, const struct bridge_url *url,
 		    const struct addrinfo *address, SSL_CTX *tls, struct refusal *r)
 {
-	struct sockaddr_storage to = { 0 };
+	struct address to = { 0 };
 	int err = 0;
 
-	memcpy(&to, address->ai_addr, address->ai_addrlen);
-	if (!url->has_tls && !endpoint_is_loopback(&to))
+	memcpy(&to.v6, address->ai_addr, MIN(address->ai_addrlen, sizeof(to.v6)));
+	if (!url->has_tls && !address_is_loopback(&to))
 		return refuse(r, EACCES,
 			      "http:// is allowed only for loopback addresses; use https://");
 	t->fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);

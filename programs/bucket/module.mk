@@ -17,9 +17,9 @@ programs/bucket/aws_CHECKS := bucket_*
 
 # Implements tier/bucket.h by passing requests to topicfs-bucket.
 FOLDERS += programs/bucket/client
-programs/bucket/client_SRC := client.c process.c transfer.c
+programs/bucket/client_SRC := client.c process.c
 programs/bucket/client_USES := store/tier/bucket.h programs/bucket/core lib/io/beside.h \
-	lib/io/priority.h
+	lib/io/priority.h lib/io/thread.h lib/io/transfer.h
 programs/bucket/client_LIBS := -lpthread
 programs/bucket/client_CHECKS := bucket_*
 
@@ -27,6 +27,6 @@ programs/bucket/client_CHECKS := bucket_*
 FOLDERS += programs/bucket/server
 programs/bucket/server_SRC := credentials.c directory.c http.c job.c roles.c s3.c s3_error.c sigv4.c
 programs/bucket/server_USES := store/tier/bucket.h programs/bucket/aws programs/bucket/core \
-	programs/bucket/client/transfer.h lib/io/bundle.h lib/io/priority.h
+	lib/io/transfer.h lib/io/bundle.h lib/io/priority.h
 programs/bucket/server_LIBS := -lcurl -lcrypto -lpthread
 programs/bucket/server_CHECKS := bucket_*

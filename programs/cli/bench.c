@@ -6,7 +6,6 @@
  */
 #include "daemon/config/commands.h"
 #include "daemon/process/paths.h"
-#include "lib/base/buf.h"
 #include "lib/base/duration.h"
 #include "lib/base/limits.h"
 #include "lib/io/beside.h"

@@ -63,19 +63,6 @@ pid_t child_spawn(char *const *argv, char *const *env, int input, int output, in
 	return err ? -err : child;
 }
 
-pid_t child_start(char *const *argv, char *const *env, struct word input, int output_fd,
-		  int error_fd)
-{
-	int fd = child_open_input(input);
-	pid_t child;
-
-	if (fd < 0)
-		return fd;
-	child = child_spawn(argv, env, fd, output_fd, error_fd);
-	close(fd);
-	return child;
-}
-
 void child_describe(int status, char *ret_text, size_t len)
 {
 	if (WIFEXITED(status))

@@ -11,16 +11,13 @@
 bool child_can_run(const char *program, struct refusal *r);
 /*
  * Returns the command's process ID, or a negative errno if it could not be started. It reads
- * `input` from a file, which needs no writer while the command runs. If output_fd is -1, it
+ * `input` from a file, which needs no writer while the command runs. If `output` is -1, it
  * inherits the standard output. It gets SIGTERM if the calling thread exits first. It has its own
  * process group, so that Ctrl-C does not reach it.
  */
-pid_t child_start(char *const *argv, char *const *env, struct word input, int output_fd,
-		  int error_fd);
-/* The two steps of child_start(), for a caller that inspects the input file afterwards. The first
- * returns a descriptor, which the caller closes, or a negative errno. */
-int child_open_input(struct word input);
 pid_t child_spawn(char *const *argv, char *const *env, int input, int output, int error);
+/* Returns a file with this input, which the caller closes, or a negative errno. */
+int child_open_input(struct word input);
 /* Describes a wait status, as in "exit status 3". */
 void child_describe(int status, char *ret_text, size_t len);
 

@@ -5,17 +5,16 @@
  * SIGKILL, and would keep a process with several threads from exiting.
  */
 #include "daemon/config/commands.h"
+#include "lib/base/clock.h"
 #include "lib/base/rfc3339.h"
 #include "programs/cli/find_mount.h"
 #include "programs/cli/reach.h"
-#include "programs/cli/terminal.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -26,7 +25,7 @@ static void put_unreachable(struct buf *out, const char *broker, const char *cau
 {
 	char now[RFC3339_LEN + 1], text[SENTENCE_MAX];
 
-	rfc3339_encode(mount_now_ms(), now);
+	rfc3339_encode(clock_read_ms(CLOCK_REALTIME), now);
 	sentence_refuse(text, "%s", cause);
 	buf_reset(out);
 	buf_put_str(out, "critical broker-unreachable ");
@@ -59,12 +58,12 @@ static void read_health(const char *broker, const struct bridge_options *bridge,
 /* Returns NULL, or why the text is incomplete. */
 static const char *collect(int fd, uint32_t timeout_ms, struct buf *text)
 {
-	int64_t end_ms = terminal_now_ms() + timeout_ms;
+	int64_t end_ms = clock_read_ms(CLOCK_MONOTONIC) + timeout_ms;
 	char piece[16384];
 
 	while (!text->len || text->data[text->len - 1]) {
 		int ready = poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1,
-				 (int)MAX(0, end_ms - terminal_now_ms()));
+				 (int)MAX(0, end_ms - clock_read_ms(CLOCK_MONOTONIC)));
 		ssize_t len = ready > 0 ? read(fd, piece, sizeof(piece)) : -1;
 
 		if (!ready)

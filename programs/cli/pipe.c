@@ -1,5 +1,6 @@
 /* The main loop of `topicfs pipe`. pipe_impl.h has the overview. */
 #include "daemon/config/commands.h"
+#include "lib/base/clock.h"
 #include "programs/cli/pipe_impl.h"
 #include "programs/client/text.h"
 
@@ -24,11 +25,11 @@
 
 static void back_off(struct pipe *p)
 {
-	int64_t end_ms =
-		pipe_now_ms() + backoff_nth_ms(p->s.attempt_cnt - 1, p->backoff_ms, BACKOFF_MAX_MS);
+	int64_t end_ms = clock_read_ms(CLOCK_MONOTONIC) +
+			 backoff_nth_ms(p->s.attempt_cnt - 1, p->backoff_ms, BACKOFF_MAX_MS);
 
-	while (!p->is_stopped && pipe_now_ms() < end_ms)
-		pipe_input_wait(p, -1, end_ms - pipe_now_ms());
+	while (!p->is_stopped && clock_read_ms(CLOCK_MONOTONIC) < end_ms)
+		pipe_input_wait(p, -1, end_ms - clock_read_ms(CLOCK_MONOTONIC));
 }
 
 static bool give_up(struct pipe *p, const char *reason)
@@ -212,7 +213,7 @@ static bool run_sessions(struct pipe *p)
 			return false;
 		/* Instances that have failed together must not join together again. */
 		poll(&(struct pollfd){ p->stop_fd, POLLIN, 0 }, 1,
-		     RETRY_MS + (int)((pipe_now_ms() + getpid()) % RETRY_MS));
+		     RETRY_MS + (int)((clock_read_ms(CLOCK_MONOTONIC) + getpid()) % RETRY_MS));
 	}
 	return true;
 }

@@ -2,6 +2,7 @@
  * The commits of `topicfs pipe`. A commit is a compare-and-swap of the group's offsets:
  * pipe_verify() compares, and the transaction fails if the generation has changed since then.
  */
+#include "lib/base/word_parse.h"
 #include "programs/cli/pipe_impl.h"
 #include "programs/client/text.h"
 
@@ -17,15 +18,7 @@
 /* Enters the value of an object's field. The scan must be just before the object. */
 static bool find_field(struct scan *s, const char *field)
 {
-	struct scan_value name, value;
-
-	scan_open(s, '{');
-	while (scan_member(s, &name)) {
-		if (scan_is(&name, field))
-			return true;
-		scan_value(s, &value);
-	}
-	return false;
+	return scan_open(s, '{') && scan_find(s, field);
 }
 
 static bool read_member(struct pipe *p, const char *member)
@@ -108,8 +101,6 @@ static void remove_old_ids(struct pipe *p)
 static bool open_id(struct pipe *p)
 {
 	struct pipe_session *s = &p->s;
-	struct word line = { 0 };
-	size_t pos = 0;
 
 	pipe_name_id(p, s->member, s->id);
 	if (!mount_mkdir(&p->mount, &p->refusal, "transactions/%s", s->id) &&
@@ -120,26 +111,17 @@ static bool open_id(struct pipe *p)
 	buf_reset(&p->text);
 	if (!s->control || mount_file_read(s->control, &p->text, KIB, &p->refusal) < 0)
 		return false;
-	text_line(&p->text, &pos, &line);
-	s->number = word_uint(line);
+	s->number = word_uint(text_first_line(&p->text));
 	return true;
-}
-
-static bool read_instance(struct pipe *p, uint64_t *ret)
-{
-	struct mount_attr attr = { 0 };
-	bool good = mount_stat(&p->mount, &attr, &p->refusal, "topics/%s", p->options->from);
-
-	*ret = attr.inode;
-	return good;
 }
 
 bool pipe_join(struct pipe *p)
 {
 	struct buf before = { 0 }, after = { 0 };
-	bool good = read_instance(p, &p->s.instance) && list_members(p, &before) &&
-		    pipe_input_open(p) && list_members(p, &after) &&
-		    find_member(p, &before, &after) && open_id(p);
+	bool good =
+		mount_topic_instance(&p->mount, p->options->from, &p->s.instance, &p->refusal) &&
+		list_members(p, &before) && pipe_input_open(p) && list_members(p, &after) &&
+		find_member(p, &before, &after) && open_id(p);
 
 	if (good)
 		remove_old_ids(p);
@@ -191,7 +173,7 @@ static bool read_committed(struct pipe *p, uint32_t partition)
 {
 	struct pipe_partition *part = &pipe_partitions(p)[partition];
 	struct word line = { 0 }, offset = { 0 }, note = { 0 };
-	size_t pos = 0, len = strlen(FAILURES_PREFIX);
+	size_t pos = 0;
 
 	buf_reset(&p->text);
 	if (!mount_read(&p->mount, &p->text, &p->refusal, "groups/%s/offsets/%s/%u",
@@ -199,11 +181,9 @@ static bool read_committed(struct pipe *p, uint32_t partition)
 		return false;
 	if (text_line(&p->text, &pos, &line) && text_word(&line, &offset))
 		text_word(&line, &note);
-	if (note.len > len && !memcmp(note.text, FAILURES_PREFIX, len)) {
-		uint64_t cnt = word_uint((struct word){ note.text + len, note.len - len });
-
-		p->failure_cnt = (uint32_t)MAX(p->failure_cnt, MIN(cnt, (uint64_t)INT32_MAX));
-	}
+	if (word_take_prefix(&note, FAILURES_PREFIX))
+		p->failure_cnt =
+			(uint32_t)MAX(p->failure_cnt, MIN(word_uint(note), (uint64_t)INT32_MAX));
 	part->next = (int64_t)word_uint(offset);
 	part->has_next = true;
 	return true;
@@ -218,7 +198,8 @@ enum pipe_result pipe_verify(struct pipe *p, uint32_t cnt)
 	uint64_t instance;
 
 	/* If the topic is deleted after this check, the generation changes. */
-	if (!read_assignment(p) || !read_instance(p, &instance))
+	if (!read_assignment(p) ||
+	    !mount_topic_instance(&p->mount, p->options->from, &instance, &p->refusal))
 		return PIPE_ERROR;
 	if (instance != p->s.instance) {
 		refuse(&p->refusal, ESTALE, "%s was deleted and created again", p->options->from);

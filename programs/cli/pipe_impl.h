@@ -21,7 +21,6 @@
 #include "programs/cli/retry.h"
 
 #include <stdatomic.h>
-#include <time.h>
 
 /* The most input of one run, except for a single larger record. */
 #define PIPE_INPUT_MAX (8 * MIB)
@@ -102,14 +101,6 @@ enum pipe_result {
 	PIPE_AGAIN, /* nothing was committed, and the batch must be chosen again */
 	PIPE_ERROR, /* the session must end */
 };
-
-static inline int64_t pipe_now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 static inline struct pipe_record *pipe_records(const struct pipe *p)
 {

@@ -2,6 +2,7 @@
  * The input of `topicfs pipe`. The stream is always JSON, because only that format has offsets. The
  * next batch is read while the command runs, and these reads are also the member's heartbeats.
  */
+#include "lib/base/clock.h"
 #include "programs/cli/pipe_impl.h"
 #include "programs/client/text.h"
 
@@ -19,7 +20,7 @@ bool pipe_input_open(struct pipe *p)
 {
 	const struct pipe_options *o = p->options;
 
-	p->s.in.read_ms = pipe_now_ms();
+	p->s.in.read_ms = clock_read_ms(CLOCK_MONOTONIC);
 	p->s.in.stream = mount_file_open(&p->mount, O_RDONLY | O_NONBLOCK, &p->refusal,
 					 "groups/%s/topics/%s@commit=manual%s.json", o->group,
 					 o->from, o->is_once ? ",until=end" : "");
@@ -131,7 +132,7 @@ static bool read_once(struct pipe *p, size_t max)
 	bool was_stale = in->is_stale;
 	struct word line;
 
-	in->read_ms = pipe_now_ms();
+	in->read_ms = clock_read_ms(CLOCK_MONOTONIC);
 	in->is_at_end = !len && p->options->is_once;
 	in->is_stale = len == -ESTALE;
 	if (len == -EAGAIN || len == -EINTR || in->is_at_end)
@@ -174,7 +175,7 @@ static int64_t ms_to_heartbeat(const struct pipe *p)
 
 	if (in->has_failed || in->text.len >= BUFFER_MAX)
 		return p->heartbeat_ms;
-	return in->read_ms + p->heartbeat_ms - pipe_now_ms();
+	return in->read_ms + p->heartbeat_ms - clock_read_ms(CLOCK_MONOTONIC);
 }
 
 void pipe_input_read(struct pipe *p)

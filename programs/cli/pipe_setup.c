@@ -79,9 +79,7 @@ static bool create_group(struct pipe *p)
 	}
 	if (!exists(p, "transactions", marker))
 		return p->refusal.err == ENOENT;
-	buf_reset(&p->text);
-	buf_put_str(&p->text, "commit=manual\n");
-	if (!mount_write(&p->mount, &p->text, &p->refusal, "groups/%s/config", group))
+	if (!mount_write_str(&p->mount, "commit=manual\n", &p->refusal, "groups/%s/config", group))
 		return false;
 	remove_marker(p, marker);
 	return true;
@@ -94,9 +92,7 @@ static void keep_offsets(struct pipe *p)
 	const char *group = p->options->group;
 	struct refusal r = { 0 };
 
-	buf_reset(&p->text);
-	buf_put_str(&p->text, "offsets.expire=false\n");
-	if (!mount_write(&p->mount, &p->text, &r, "groups/%s/config", group))
+	if (!mount_write_str(&p->mount, "offsets.expire=false\n", &r, "groups/%s/config", group))
 		fprintf(stderr,
 			"topicfs pipe: warning: cannot set offsets.expire=false for %s: %s\n",
 			group, r.detail);

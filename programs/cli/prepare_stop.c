@@ -27,21 +27,13 @@
 static bool ask(const struct mount *m, struct refusal *r, char *ret_state, size_t len)
 {
 	struct buf text = { 0 };
-	struct word line = { .text = "" }, blocker, state = { .text = "" };
-	size_t pos = 0;
-	bool good;
+	bool good = mount_write_str(m, "prepare-stop\n", r, "cluster/control") &&
+		    mount_read(m, &text, r, "cluster/controller");
+	struct word state = text_value(text_first_line(&text), "stop");
+	struct word blocker = text_value(text_first_line(&text), "waits_for");
 
-	buf_put_str(&text, "prepare-stop\n");
-	good = buf_err(&text) ? refuse(r, ENOMEM, "out of memory")
-			      : mount_write(m, &text, r, "cluster/control");
-	buf_reset(&text);
-	good = good && mount_read(m, &text, r, "cluster/controller");
-	if (good && text_line(&text, &pos, &line))
-		state = text_value(line, "stop");
-	blocker = text_value(line, "waits_for");
-	snprintf(ret_state, len, "%.*s%s%.*s", (int)state.len, state.len ? state.text : "",
-		 blocker.len ? ", blocked by broker " : "", (int)blocker.len,
-		 blocker.len ? blocker.text : "");
+	snprintf(ret_state, len, "%.*s%s%.*s", (int)state.len, state.text,
+		 blocker.len ? ", blocked by broker " : "", (int)blocker.len, blocker.text);
 	buf_fini(&text);
 	return good;
 }

@@ -5,20 +5,7 @@
 #include "programs/cli/find_mount.h"
 #include "programs/client/mount.h"
 
-#include <errno.h>
 #include <stdlib.h>
-
-static bool control(const struct mount *m, const char *command, struct refusal *r)
-{
-	struct buf text = { 0 };
-	bool good;
-
-	buf_printf(&text, "%s\n", command);
-	good = buf_err(&text) ? refuse(r, ENOMEM, "out of memory")
-			      : mount_write(m, &text, r, "cluster/control");
-	buf_fini(&text);
-	return good;
-}
 
 int cmd_reload(const char *broker)
 {
@@ -33,8 +20,9 @@ int cmd_reload(const char *broker)
 		return EXIT_FAILURE;
 	}
 	/* `reload` returns at once, and the next process knows the result. */
-	if (mount_init_any(&m, broker, &r) && control(&m, "reload", &r) &&
-	    control(&m, "reload-result", &r))
+	if (mount_init_any(&m, broker, &r) &&
+	    mount_write_str(&m, "reload\n", &r, "cluster/control") &&
+	    mount_write_str(&m, "reload-result\n", &r, "cluster/control"))
 		return EXIT_SUCCESS;
 	fprintf(stderr, "topicfs reload: %s\n", r.detail);
 	return EXIT_FAILURE;

@@ -1,21 +1,13 @@
 #include "programs/cli/terminal.h"
 
 #include "lib/base/assert.h"
+#include "lib/base/clock.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/signalfd.h>
-#include <time.h>
 #include <unistd.h>
-
-int64_t terminal_now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 /* A background job would be stopped for this, and in a pipeline a pager may need the keys. */
 static bool may_read_keys(void)
@@ -86,21 +78,22 @@ static bool on_key(void)
 
 int terminal_wait(struct terminal *t, int fd, int64_t timeout_ms)
 {
-	int64_t end_ms = terminal_now_ms() + timeout_ms;
+	int64_t end_ms = clock_read_ms(CLOCK_MONOTONIC) + timeout_ms;
 
 	for (;;) {
 		struct pollfd p[] = { { t->signal_fd, POLLIN, 0 },
 				      { t->reads_keys ? STDIN_FILENO : -1, POLLIN, 0 },
 				      { fd, POLLIN, 0 } };
 
-		if (poll(p, ARRAY_CNT(p), (int)MAX(0, end_ms - terminal_now_ms())) < 0 &&
+		if (poll(p, ARRAY_CNT(p), (int)MAX(0, end_ms - clock_read_ms(CLOCK_MONOTONIC))) <
+			    0 &&
 		    errno != EINTR)
 			return -errno;
 		if (p[0].revents ? on_signal(t) : p[1].revents && on_key())
 			return -EINTR;
 		if (p[2].revents)
 			return 1;
-		if (!p[0].revents && terminal_now_ms() >= end_ms)
+		if (!p[0].revents && clock_read_ms(CLOCK_MONOTONIC) >= end_ms)
 			return 0;
 	}
 }

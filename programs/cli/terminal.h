@@ -19,7 +19,5 @@ void terminal_close(struct terminal *t);
 /* Waits for fd, which may be -1. Returns 1 if it is readable, 0 after the timeout, -EINTR if the
  * user wants to quit, or another negative errno. */
 int terminal_wait(struct terminal *t, int fd, int64_t timeout_ms);
-/* Reads CLOCK_MONOTONIC. */
-int64_t terminal_now_ms(void);
 
 #endif

@@ -7,8 +7,11 @@
  * which is what Ctrl-C then does.
  */
 #include "daemon/config/commands.h"
+#include "lib/base/array.h"
 #include "lib/base/buf.h"
+#include "lib/base/clock.h"
 #include "lib/base/limits.h"
+#include "lib/base/sort.h"
 #include "lib/protocol/lag.h"
 #include "programs/cli/find_mount.h"
 #include "programs/cli/reach.h"
@@ -144,15 +147,8 @@ static struct row *row_get(struct top *t, const char *name, bool is_new)
 	for (size_t i = 0; i < t->cnt && !is_new; i++)
 		if (!strcmp(t->rows[i].name, name))
 			return &t->rows[i];
-	if (t->cnt == t->cap) {
-		size_t cap = t->cap ? t->cap * 2 : 32;
-		struct row *rows = realloc(t->rows, cap * sizeof(*rows));
-
-		if (!rows)
-			return NULL;
-		t->rows = rows;
-		t->cap = cap;
-	}
+	if (ARRAY_RESERVE(t->rows, t->cnt, t->cap, 32))
+		return NULL;
 	t->rows[t->cnt] = (struct row){ .is_new = true };
 	snprintf(t->rows[t->cnt].name, sizeof(t->rows[t->cnt].name), "%s", name);
 	return &t->rows[t->cnt++];
@@ -187,23 +183,11 @@ static int lag_cmp(const void *a, const void *b)
 	return strcmp(x->name, y->name);
 }
 
-static int name_cmp(const void *a, const void *b)
-{
-	return strcmp(((const struct group_lag *)a)->name, ((const struct group_lag *)b)->name);
-}
-
-static void sort_lags(struct buf *all, int (*cmp)(const void *, const void *))
-{
-	if (all->len)
-		qsort(all->data, all->len / sizeof(struct group_lag), sizeof(struct group_lag),
-		      cmp);
-}
-
 /* Searches the first len bytes of a buffer that is sorted by name. */
 static const struct group_lag *find_lag(const struct buf *all, size_t len,
 					const struct group_lag *g)
 {
-	return len ? bsearch(g, all->data, len / sizeof(*g), sizeof(*g), name_cmp) : NULL;
+	return len ? bsearch(g, all->data, len / sizeof(*g), sizeof(*g), order_chars) : NULL;
 }
 
 /* Fills in the totals of a group's `lag` file. `records` is -1 if the file has no numbers or cannot
@@ -230,15 +214,15 @@ static int add_other_lags(struct top *t)
 {
 	struct group_lag *v = (struct group_lag *)t->groups.data;
 	size_t cnt = t->groups.len / sizeof(*v), own_len = t->lags.len;
-	int64_t end_ms = terminal_now_ms() +
+	int64_t end_ms = clock_read_ms(CLOCK_MONOTONIC) +
 			 (t->is_first ? FIRST_LAGS_MS : MIN(t->interval_ms / 2, FIRST_LAGS_MS));
 	bool may_read = t->totals[QUORUM] > 0 && !t->totals[UNAVAILABLE];
 
 	if (t->totals[COORDINATED] >= (double)cnt)
 		cnt = t->groups.len = 0;
-	sort_lags(&t->lags, name_cmp);
-	sort_lags(&t->groups, name_cmp);
-	sort_lags(&t->queues, name_cmp);
+	buf_sort(&t->lags, sizeof(struct group_lag), order_chars);
+	buf_sort(&t->groups, sizeof(struct group_lag), order_chars);
+	buf_sort(&t->queues, sizeof(struct group_lag), order_chars);
 	for (size_t i = 0; i < own_len / sizeof(*v); i++) {
 		struct group_lag *g = (struct group_lag *)t->lags.data + i, queue = *g;
 
@@ -253,7 +237,7 @@ static int add_other_lags(struct top *t)
 		g->records = -1;
 		if (find_lag(&t->lags, own_len, g))
 			continue;
-		if (may_read && terminal_now_ms() <= end_ms) {
+		if (may_read && clock_read_ms(CLOCK_MONOTONIC) <= end_ms) {
 			read_lag(t, g);
 			t->turn = (first + i + 1) % cnt;
 		} else if (old) {
@@ -340,7 +324,7 @@ static int read_metrics(struct top *t)
 	}
 	if (!r)
 		r = add_other_lags(t);
-	sort_lags(&t->lags, lag_cmp);
+	buf_sort(&t->lags, sizeof(struct group_lag), lag_cmp);
 	/* Topics that are gone. */
 	for (size_t i = 0; i < t->cnt; i++)
 		if (t->rows[i].seen)
@@ -423,7 +407,7 @@ static void *take_picture(void *arg)
 
 	t->failed = "metrics";
 	t->before_ms = t->at_ms;
-	t->at_ms = terminal_now_ms();
+	t->at_ms = clock_read_ms(CLOCK_MONOTONIC);
 	t->err = read_metrics(t);
 	if (!t->err)
 		t->err = rank_rows(t);

@@ -283,7 +283,7 @@ static bool open_files(struct worker *w)
 		w->ack = mount_file_open(m, O_WRONLY, &w->refusal, "groups/%s/ack", o->group);
 		if (!w->ack)
 			return false;
-	} else if (!work_identify_topic(m, o->topic, &w->topic_instance, &w->refusal)) {
+	} else if (!mount_topic_instance(m, o->topic, &w->topic_instance, &w->refusal)) {
 		/* Like any member, this one waits for a deleted topic to be created again. */
 		if (w->refusal.err == ENOENT && !o->is_once)
 			w->refusal.err = ESTALE;

@@ -9,15 +9,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-bool work_identify_topic(const struct mount *m, const char *topic, uint64_t *ret, struct refusal *r)
-{
-	struct mount_attr attr = { 0 };
-	bool good = mount_stat(m, &attr, r, "topics/%s", topic);
-
-	*ret = attr.inode;
-	return good;
-}
-
 bool work_commit(const struct mount *m, const struct work_job *job, uint64_t instance,
 		 struct refusal *r)
 {
@@ -26,7 +17,7 @@ bool work_commit(const struct mount *m, const struct work_job *job, uint64_t ins
 	struct mount_file *f = mount_file_open(m, O_WRONLY, r, "groups/%s/offsets/%s/%u",
 					       job->group, job->topic, job->partition);
 	uint64_t current;
-	bool good = f && work_identify_topic(m, job->topic, &current, r);
+	bool good = f && mount_topic_instance(m, job->topic, &current, r);
 
 	if (good ? current != instance : r->err == ENOENT)
 		good = refuse(r, ESTALE, "the topic or the group was deleted");

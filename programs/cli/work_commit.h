@@ -5,9 +5,6 @@
 #include "programs/cli/work_job.h"
 #include "programs/client/mount.h"
 
-/* Gets the identity of the topic. Call it before opening the stream. */
-bool work_identify_topic(const struct mount *m, const char *topic, uint64_t *ret,
-			 struct refusal *r);
 /* Fails with ESTALE if the topic no longer has that identity, or if another member has committed a
  * later offset. */
 bool work_commit(const struct mount *m, const struct work_job *job, uint64_t instance,

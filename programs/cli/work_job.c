@@ -60,13 +60,17 @@ int work_job_run(const struct work_job *job, char *const *argv, char ret_errors[
 	struct child_errors *errors = NULL;
 	int status = 0, error_fd = child_errors_begin(&errors);
 	pid_t child;
+	int input;
 	char **env;
 
 	if (error_fd < 0)
 		return error_fd;
 	put_variables(job, &variables);
 	env = new_environment(&variables);
-	child = env ? child_start(argv, env, value, -1, error_fd) : -ENOMEM;
+	input = env ? child_open_input(value) : -ENOMEM;
+	child = input < 0 ? input : child_spawn(argv, env, input, -1, error_fd);
+	if (input >= 0)
+		close(input);
 	free(env);
 	buf_fini(&variables);
 	if (child < 0)

@@ -1,5 +1,6 @@
 #include "programs/client/budget.h"
 
+#include "lib/base/clock.h"
 #include "programs/client/cgroup.h"
 
 #include <netinet/in.h>
@@ -77,7 +78,7 @@ void budget_report(struct budget *b, const char *name, const struct mount *m)
 	struct buf line = { 0 };
 	char text[160];
 
-	if (llabs(mount_now_ms() - b->reported_ms) < REPORT_MS)
+	if (llabs(clock_read_ms(CLOCK_REALTIME) - b->reported_ms) < REPORT_MS)
 		return;
 	pthread_mutex_lock(&b->lock);
 	memcpy(events, b->memory.events, sizeof(events));
@@ -85,7 +86,7 @@ void budget_report(struct budget *b, const char *name, const struct mount *m)
 	pthread_mutex_unlock(&b->lock);
 	if (!events[MEMORY_REDUCED] && !events[MEMORY_WAITED] && !events[MEMORY_EVICTED])
 		return;
-	b->reported_ms = mount_now_ms();
+	b->reported_ms = clock_read_ms(CLOCK_REALTIME);
 	memory_print_events(events, text, sizeof(text));
 	fprintf(stderr, "topicfs %s: short of memory; %s\n", name, text);
 	buf_printf(&line, "pressure %s", name);
@@ -93,7 +94,7 @@ void budget_report(struct budget *b, const char *name, const struct mount *m)
 		buf_printf(&line, " %u", (unsigned)MIN(events[i], (uint64_t)UINT32_MAX));
 	buf_put_u8(&line, '\n');
 	/* A broker that does not trust the gateway rejects the line. */
-	if (m && !buf_err(&line))
+	if (m)
 		mount_write(m, &line, &r, "cluster/control");
 	buf_fini(&line);
 }

@@ -1,15 +1,12 @@
-/* Parses the addresses in the gateways' options. The broker links this too, to check them. */
+/* The endpoints in the gateways' options. The broker links this too, to check them. */
 #ifndef TOPICFS_CLIENT_ENDPOINT_H
 #define TOPICFS_CLIENT_ENDPOINT_H
 
-#include <netinet/in.h>
-#include <stdbool.h>
-#include <stdint.h>
+#include "lib/net/address.h"
 
-/* Parses HOST:PORT or [HOST]:PORT. HOST is an IP address or localhost. Other names are not
- * resolved. */
-bool endpoint_parse(const char *text, struct sockaddr_storage *ret);
-bool endpoint_is_loopback(const struct sockaddr_storage *a);
+/* Returns a listening socket and stores the bound address in *a. If the port is in use and
+ * allow_other_port is set, binds a free port instead. Returns a negative errno on failure. */
+int endpoint_listen(struct address *a, bool allow_other_port);
 
 /* An advertised address. The host may be a name, which clients resolve. */
 struct advertised {

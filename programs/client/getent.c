@@ -1,60 +1,37 @@
 #include "programs/client/getent.h"
 
 #include "lib/base/identity.h"
+#include "lib/base/word_parse.h"
+#include "lib/io/transfer.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #define STATUS_NOT_FOUND 2
-
-/* Returns the child's pid, or 0. */
-static pid_t spawn(const char *database, const char *key, int out_fd)
-{
-	const char *argv[] = { "getent", database, key, NULL };
-	posix_spawn_file_actions_t actions;
-	pid_t pid;
-
-	if (*key == '-' || posix_spawn_file_actions_init(&actions))
-		return 0;
-	if (posix_spawn_file_actions_adddup2(&actions, out_fd, STDOUT_FILENO) ||
-	    posix_spawnp(&pid, argv[0], &actions, NULL, (char **)argv, environ))
-		pid = 0;
-	posix_spawn_file_actions_destroy(&actions);
-	return pid;
-}
 
 /* Appends the output and a NUL. */
 static int query(const char *database, const char *key, struct buf *out)
 {
-	char piece[4096];
-	int fds[2], status;
-	ssize_t len = 0;
-	pid_t pid;
+	const char *argv[] = { "getent", database, key, NULL };
+	int status;
 
-	if (pipe2(fds, O_CLOEXEC))
+	if (*key == '-' ||
+	    transfer_run((char **)argv, true, SIZE_MAX, TRANSFER_NO_DEADLINE, out, &status))
 		return -EIO;
-	pid = spawn(database, key, fds[1]);
-	close(fds[1]);
-	while (pid && (len = TEMP_FAILURE_RETRY(read(fds[0], piece, sizeof(piece)))) > 0)
-		buf_put(out, piece, (size_t)len);
-	close(fds[0]);
 	buf_put_u8(out, 0);
-	if (!pid || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0 || len || buf_err(out))
+	if (buf_err(out))
 		return -EIO;
 	return !status ? 0 : WEXITSTATUS(status) == STATUS_NOT_FOUND ? -ENOENT : -EIO;
 }
 
 static bool parse_id(const char *text, uint32_t *ret)
 {
-	size_t len = text ? strspn(text, "0123456789") : 0;
-	unsigned long long id = len && !text[len] ? strtoull(text, NULL, 10) : UINT32_MAX;
+	uint64_t id = UINT32_MAX;
+	bool is_valid = !word_parse_uint(word_of(text), UINT32_MAX - 1, &id);
 
 	*ret = (uint32_t)id;
-	return id < UINT32_MAX;
+	return is_valid;
 }
 
 /* The output is the name, and then the gids. */

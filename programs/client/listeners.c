@@ -1,7 +1,7 @@
 #include "programs/client/listeners.h"
 
+#include "lib/net/address.h"
 #include "lib/protocol/socket.h"
-#include "programs/client/address.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -39,7 +39,7 @@ static const char *add(struct listeners *all, const char *value)
 
 	if (!address)
 		return bad_name;
-	if (!endpoint_parse(address, &l.address))
+	if (address_parse(address, &l.address))
 		return "expected a local IP address and a port as [NAME=]HOST:PORT, such as "
 		       "127.0.0.1:9092 or [::1]:9092";
 	slot = find(all, l.name);
@@ -78,7 +78,7 @@ static const char *check_named(const struct listeners *all, const struct gateway
 
 	if (!listener_print_place(l, own, sizeof(own)))
 		return "with named listeners, a wildcard address requires --advertise";
-	if (!*l->advertised.host && !address_get_port(&l->address))
+	if (!*l->advertised.host && !address_port(&l->address))
 		return NULL;
 	for (const struct gateway_listener *earlier = all->v; earlier < l; earlier++)
 		if (listener_print_place(earlier, other, sizeof(other)) && !strcmp(own, other))
@@ -117,7 +117,7 @@ bool listeners_parse(const char *const *listen, const char *const *advertise, st
 const struct gateway_listener *listeners_find_exposed(const struct listeners *all)
 {
 	for (unsigned i = 0; i < all->cnt; i++)
-		if (!endpoint_is_loopback(&all->v[i].address))
+		if (!address_is_loopback(&all->v[i].address))
 			return &all->v[i];
 	return NULL;
 }
@@ -125,7 +125,7 @@ const struct gateway_listener *listeners_find_exposed(const struct listeners *al
 const struct gateway_listener *listeners_open(struct listeners *all)
 {
 	for (struct gateway_listener *l = all->v; l < all->v + all->cnt; l++) {
-		l->fd = address_listen(&l->address, all->is_default);
+		l->fd = endpoint_listen(&l->address, all->is_default);
 		if (l->fd < 0)
 			return l;
 	}
@@ -134,9 +134,9 @@ const struct gateway_listener *listeners_open(struct listeners *all)
 
 bool listener_print_place(const struct gateway_listener *l, char *ret, size_t len)
 {
-	char text[ADDRESS_TEXT_LEN];
+	char text[ADDRESS_TEXT_MAX];
 
-	address_format(&l->address, text);
+	address_print(&l->address, text);
 	if (*l->advertised.host)
 		snprintf(ret, len, "%s:%d", l->advertised.host, l->advertised.port);
 	else
@@ -155,7 +155,7 @@ bool listeners_print(const struct listeners *all, char ret[PLACE_LIST_MAX + 1])
 		if (!*l->name || !listener_print_place(l, place, sizeof(place)))
 			continue;
 		/* Port 0 will be replaced by up to five digits. */
-		if (!*l->advertised.host && !address_get_port(&l->address))
+		if (!*l->advertised.host && !address_port(&l->address))
 			reserved += 4;
 		len += (size_t)snprintf(ret + len, PLACE_LIST_MAX + 1 - len, "%s%s://%s",
 					len ? "," : "", l->name, place);

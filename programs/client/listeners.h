@@ -16,7 +16,7 @@
 struct gateway_listener {
 	char name[PLACE_NAME_MAX + 1]; /* in upper case; "": it has none */
 	const char *value;	       /* borrowed; the value of --listen */
-	struct sockaddr_storage address;
+	struct address address;
 	struct advertised advertised; /* the host is "" without --advertise */
 	int fd;			      /* valid after listeners_open() */
 };
@@ -39,7 +39,8 @@ MUST_CHECK bool listeners_parse(const char *const *listen, const char *const *ad
 				struct listeners *ret, struct listeners_error *ret_error);
 /* The first listener that is not on a loopback address, or NULL. */
 const struct gateway_listener *listeners_find_exposed(const struct listeners *all);
-/* Starts listening, and stores the bound ports. On failure, returns the listener and sets errno. */
+/* Starts listening, and stores the bound ports. On failure, returns the listener, whose fd is a
+ * negative errno. */
 const struct gateway_listener *listeners_open(struct listeners *all);
 /* Prints the advertised HOST:PORT. Returns false if a wildcard address leaves it unknown. */
 bool listener_print_place(const struct gateway_listener *l, char *ret, size_t len);

@@ -5,14 +5,15 @@
 #include "programs/client/liveness.h"
 
 #include <stdlib.h>
-#include <time.h>
+
+#include "lib/base/clock.h"
 
 struct liveness {
 	const struct mount *mount;
 	pthread_mutex_t lock; /* guards the fields below */
 	pthread_cond_t finished;
 	uint64_t started_cnt, finished_cnt; /* they differ while a call is in flight */
-	struct timespec deadline;	    /* of that call, on the monotonic clock */
+	int64_t started_ms;		    /* of that call, on the monotonic clock */
 };
 
 struct liveness *liveness_new(const struct mount *m)
@@ -48,21 +49,17 @@ static void start_call(struct liveness *l)
 	if (l->started_cnt == l->finished_cnt && !pthread_create(&thread, NULL, call_broker, l)) {
 		pthread_detach(thread);
 		l->started_cnt++;
-		clock_gettime(CLOCK_MONOTONIC, &l->deadline);
-		l->deadline.tv_sec += LIVENESS_WAIT_S;
+		l->started_ms = clock_read_ms(CLOCK_MONOTONIC);
 	}
 }
 
 int64_t liveness_unanswered_ms(struct liveness *l)
 {
-	struct timespec now;
 	int64_t age_ms;
 	bool is_in_flight;
 
 	pthread_mutex_lock(&l->lock);
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	age_ms = (int64_t)(now.tv_sec - l->deadline.tv_sec + LIVENESS_WAIT_S) * 1000 +
-		 (now.tv_nsec - l->deadline.tv_nsec) / 1000000;
+	age_ms = clock_read_ms(CLOCK_MONOTONIC) - l->started_ms;
 	is_in_flight = l->started_cnt != l->finished_cnt;
 	if (age_ms >= 1000)
 		start_call(l);
@@ -79,7 +76,7 @@ bool liveness_is_hung(struct liveness *l)
 	pthread_mutex_lock(&l->lock);
 	start_call(l);
 	call = l->started_cnt;
-	deadline = l->deadline;
+	deadline = timespec_of_ms(l->started_ms + LIVENESS_WAIT_S * 1000LL);
 	while (l->finished_cnt < call &&
 	       !pthread_cond_clockwait(&l->finished, &l->lock, CLOCK_MONOTONIC, &deadline))
 		continue;

@@ -2,7 +2,6 @@
 
 #include "lib/net/address.h"
 
-#include <errno.h>
 #include <pthread.h>
 #include <unistd.h>
 
@@ -26,8 +25,8 @@ int local_peer_restrict(int listen_fd)
 
 static int find_owner(int fd, uid_t *ret)
 {
-	struct address own, peer = { .len = sizeof(peer.v6) };
-	int r = getpeername(fd, &peer.any, &peer.len) ? -errno : address_of(fd, &own);
+	struct address own, peer;
+	int r = address_of_peer(fd, &peer) ?: address_of(fd, &own);
 
 	if (r)
 		return r;

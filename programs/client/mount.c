@@ -1,3 +1,4 @@
+#include "lib/base/sort.h"
 #include "programs/client/mount_impl.h"
 
 #include <errno.h>
@@ -8,7 +9,6 @@
 #include <stdlib.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 static bool set_dir(struct mount *m, const char *dir)
@@ -85,14 +85,6 @@ bool mount_init_any(struct mount *m, const char *path, struct refusal *r)
 		return refuse(r, errno, "%s is disconnected: its broker exited without unmounting",
 			      path);
 	return good || refuse(r, errno, "%s: %s", path, strerror(errno));
-}
-
-int64_t mount_now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_REALTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
 /* ---- Calls and their errors ---- */
@@ -227,7 +219,19 @@ static bool put(const struct mount *m, const char *path, int flags, const struct
 				   .mode = 0666,
 				   .data = { (const char *)text->data, text->len } };
 
+	if (buf_err(text))
+		return refuse(r, ENOMEM, "not enough memory to write %s", path);
 	return call_path(m, path, q, NULL, r);
+}
+
+bool mount_write_str(const struct mount *m, const char *text, struct refusal *r, const char *path,
+		     ...)
+{
+	const struct buf borrowed = { .data = (uint8_t *)text, .len = strlen(text) };
+	char name[FILES_PATH_LEN];
+
+	FORMAT_PATH(name, path);
+	return put(m, name, O_APPEND, &borrowed, r);
 }
 
 bool mount_write(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
@@ -286,6 +290,16 @@ bool mount_stat(const struct mount *m, struct mount_attr *ret, struct refusal *r
 	return good;
 }
 
+bool mount_topic_instance(const struct mount *m, const char *topic, uint64_t *ret,
+			  struct refusal *r)
+{
+	struct mount_attr attr;
+	bool good = mount_stat(m, &attr, r, "topics/%s", topic);
+
+	*ret = attr.inode;
+	return good;
+}
+
 bool mount_unlink(const struct mount *m, struct refusal *r, const char *path, ...)
 {
 	char name[FILES_PATH_LEN];
@@ -325,11 +339,6 @@ bool mount_chown(const struct mount *m, uid_t uid, gid_t gid, struct refusal *r,
 	return call_path(m, path, q, NULL, r);
 }
 
-static int by_name(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const char *path)
 {
 	struct buf text = { 0 }, index = { 0 };
@@ -346,8 +355,7 @@ bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const
 	}
 	names = (const char **)index.data;
 	cnt = index.len / sizeof(*names);
-	if (cnt)
-		qsort((void *)names, cnt, sizeof(*names), by_name);
+	buf_sort(&index, sizeof(*names), order_str);
 	for (size_t i = 0; i < cnt; i++)
 		buf_printf(out, "%s\n", names[i]);
 	if (good && (buf_err(&index) || buf_err(out)))
@@ -527,7 +535,7 @@ bool mount_join_resume(struct mount_file *f)
 {
 	struct files_request q = open_join;
 
-	q.data = (struct word){ (const char *)f->state.data, f->state.len };
+	q.data = word_of_buf(&f->state);
 	return q.data.len &&
 	       !call(&(struct mount_call){ .mount = f->mount, .file = f, .path = f->path, .q = q });
 }

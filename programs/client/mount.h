@@ -68,9 +68,6 @@ bool mount_answers(const struct mount *m, struct refusal *r);
 int mount_find_socket(const struct mount *m, char ret_path[PATH_MAX], uint64_t *ret_socket_id);
 int mount_connect_path(const char *path, int flags);
 
-/* Wall-clock time. */
-int64_t mount_now_ms(void);
-
 /* ---- Operations by path ---- */
 
 /* Appends the contents of a file to out. */
@@ -92,7 +89,12 @@ struct mount_attr {
 
 bool mount_stat(const struct mount *m, struct mount_attr *ret, struct refusal *r, const char *path,
 		...) PRINTF_LIKE(4, 5);
-/* Writes text to an existing file with a single write(). */
+/* Gets the identity of a topic, which changes if it is deleted and created again. */
+bool mount_topic_instance(const struct mount *m, const char *topic, uint64_t *ret,
+			  struct refusal *r);
+/* These write text to an existing file with a single write(). A buffer's error is reported. */
+bool mount_write_str(const struct mount *m, const char *text, struct refusal *r, const char *path,
+		     ...) PRINTF_LIKE(4, 5);
 bool mount_write(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		 ...) PRINTF_LIKE(4, 5);
 bool mount_mkdir(const struct mount *m, struct refusal *r, const char *path, ...) PRINTF_LIKE(3, 4);

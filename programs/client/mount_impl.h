@@ -38,6 +38,8 @@ int mount_examine(const struct mount *m);
 /* Connects to the broker of c->mount, and waits until it has accepted the hello. Returns a blocking
  * socket, or a negative errno with c->is_unreachable and c->message. */
 int mount_dial(struct mount_call *c, struct socket_hello hello);
+/* Sends a frame, and replaces it with the body of the response. Returns 0 or a negative errno. */
+int mount_exchange_frame(int fd, struct buf *frame);
 /* Makes the connection readable when the file is. */
 void mount_socket_wait(struct mount_file *f);
 

@@ -4,6 +4,7 @@
  * A call by path borrows a connection from the pool, and an open file keeps one until it is closed.
  * A connection acts as one user for its whole life, and the pool hands it out only for that user.
  */
+#include "lib/io/transfer.h"
 #include "programs/client/mount_impl.h"
 
 #include "programs/client/tunnel.h"
@@ -13,7 +14,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -30,26 +30,7 @@
 /* Fails with -ENOTCONN. The broker never starts a request that it has not received completely. */
 static int send_all(int fd, const struct buf *frame)
 {
-	for (size_t pos = 0; pos < frame->len;) {
-		ssize_t len = send(fd, frame->data + pos, frame->len - pos, MSG_NOSIGNAL);
-
-		if (len < 0 && errno != EINTR)
-			return -ENOTCONN;
-		pos += (size_t)MAX(len, 0);
-	}
-	return 0;
-}
-
-static bool receive_all(int fd, void *data, size_t len)
-{
-	for (size_t pos = 0; pos < len;) {
-		ssize_t got = recv(fd, (char *)data + pos, len - pos, MSG_WAITALL);
-
-		if (!got || (got < 0 && errno != EINTR))
-			return false;
-		pos += (size_t)MAX(got, 0);
-	}
-	return true;
+	return transfer_send(fd, frame->data, frame->len) ? -ENOTCONN : 0;
 }
 
 /* Replaces the contents of body. Fails with -ENOTCONN after SOCKET_GOODBYE, and otherwise with
@@ -59,19 +40,22 @@ static int receive_frame(int fd, struct buf *body)
 	uint8_t prefix[4];
 	int32_t len;
 
-	buf_reset(body);
 	/* A thread that sleeps in recv() is also woken when the broker reads the request. */
 	poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, -1);
-	if (!receive_all(fd, prefix, sizeof(prefix)))
+	if (transfer_receive(fd, prefix, sizeof(prefix)))
 		return -ECONNABORTED;
 	len = socket_frame_len(prefix);
 	if (len == SOCKET_GOODBYE)
 		return -ENOTCONN;
-	if (len < 0 || (uint32_t)len > SOCKET_FRAME_MAX || buf_reserve(body, (size_t)len) ||
-	    !receive_all(fd, body->data, (size_t)len))
+	if (len < 0 || (uint32_t)len > SOCKET_FRAME_MAX ||
+	    transfer_receive_buf(fd, body, (size_t)len))
 		return -ECONNABORTED;
-	body->len = (size_t)len;
 	return 0;
+}
+
+int mount_exchange_frame(int fd, struct buf *frame)
+{
+	return buf_err(frame) ?: send_all(fd, frame) ?: receive_frame(fd, frame);
 }
 
 static void set_message(struct mount_call *c, struct word w)

@@ -9,6 +9,7 @@
 #include "programs/client/mux.h"
 
 #include "lib/base/array.h"
+#include "lib/base/clock.h"
 #include "lib/protocol/thin.h"
 #include "lib/protocol/websocket.h"
 
@@ -17,7 +18,6 @@
 #include <poll.h>
 #include <sys/random.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 /* The kind and the channel of a message. */
@@ -73,14 +73,6 @@ struct mux {
 	int64_t now_ms, received_ms, sent_ms;
 	int64_t ping_ms, idle_due_ms, end_due_ms; /* 0: none */
 };
-
-static int64_t boot_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 static size_t read_len(const struct mux *m)
 {
@@ -371,8 +363,7 @@ static int take_login(struct mux *m, const struct websocket_piece *p)
 	buf_put(text, p->data, p->len);
 	if (!p->is_last || buf_err(text))
 		return buf_err(text);
-	is_accepted = text->len &&
-		      m->o.on_login(m->o.ctx, (struct word){ (char *)text->data, text->len });
+	is_accepted = text->len && m->o.on_login(m->o.ctx, word_of_buf(text));
 	buf_fini(text);
 	return is_accepted ? 0 : -EACCES;
 }
@@ -489,7 +480,7 @@ static int wait_ms(const struct mux *m, int timeout_ms)
 		due_ms = MIN(due_ms, m->idle_due_ms);
 	if (m->end_due_ms)
 		due_ms = MIN(due_ms, m->end_due_ms);
-	ms = MAX(due_ms - boot_ms(), 0);
+	ms = MAX(due_ms - clock_read_ms(CLOCK_BOOTTIME), 0);
 	return (int)(timeout_ms < 0 ? ms : MIN(ms, timeout_ms));
 }
 
@@ -509,7 +500,7 @@ static int wait_for_events(struct mux *m, int timeout_ms)
 	if (poll(m->polls, POLL_CHANNELS + m->channel_cnt, wait_ms(m, timeout_ms)) < 0 &&
 	    errno != EINTR)
 		return -errno;
-	m->now_ms = boot_ms();
+	m->now_ms = clock_read_ms(CLOCK_BOOTTIME);
 	for (size_t i = 0; i < m->channel_cnt; i++)
 		m->channels[i].revents = channels[i].revents;
 	if (!(transport->revents & ~POLLOUT))
@@ -574,13 +565,13 @@ void mux_ping(struct mux *m)
 {
 	if (m->ping_ms)
 		return;
-	m->ping_ms = boot_ms();
+	m->ping_ms = clock_read_ms(CLOCK_BOOTTIME);
 	put_control(m, WEBSOCKET_PING, "", 0);
 }
 
 int64_t mux_unanswered_ms(const struct mux *m)
 {
-	return m->ping_ms ? boot_ms() - m->ping_ms : 0;
+	return m->ping_ms ? clock_read_ms(CLOCK_BOOTTIME) - m->ping_ms : 0;
 }
 
 void mux_send_close(struct mux *m, int err)
@@ -608,7 +599,7 @@ struct mux *mux_new(const struct mux_options *o)
 	m->decoder.is_masked = !o->is_client;
 	m->decoder.message_max = PREFIX_LEN + MUX_DATA_MAX;
 	m->may_have_input = true;
-	m->now_ms = m->received_ms = m->sent_ms = boot_ms();
+	m->now_ms = m->received_ms = m->sent_ms = clock_read_ms(CLOCK_BOOTTIME);
 	setsockopt(o->fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
 	return m;
 }

@@ -1,7 +1,8 @@
 #include "programs/client/program.h"
 
+#include "lib/base/word_parse.h"
+#include "lib/net/address.h"
 #include "lib/protocol/socket.h"
-#include "programs/client/address.h"
 #include "programs/client/endpoint.h"
 #include "programs/client/local_peer.h"
 
@@ -65,18 +66,8 @@ static const char *take_listeners(struct repeated *all, struct program_options *
 
 static bool is_exposed(const struct program_options *o)
 {
-	return o->listen ? !endpoint_is_loopback(&o->address)
+	return o->listen ? !address_is_loopback(&o->address)
 			 : listeners_find_exposed(&o->listeners) != NULL;
-}
-
-static const char *take_memory(struct program_options *o)
-{
-	size_t len = strspn(optarg, "0123456789");
-
-	o->memory_bytes = strtoull(optarg, NULL, 10);
-	return len && !optarg[len] && o->memory_bytes <= INT64_MAX
-		       ? NULL
-		       : "--memory-budget requires a number of bytes";
 }
 
 /* Parses one option. Returns an error message, or NULL on success. */
@@ -96,7 +87,7 @@ static const char *take_option(const struct program *p, int option, struct progr
 	case OPT_LISTEN:
 		o->listen = optarg;
 		o->is_default = false;
-		return endpoint_parse(optarg, &o->address)
+		return !address_parse(optarg, &o->address)
 			       ? NULL
 			       : "--listen requires a local address and a port, such as "
 				 "127.0.0.1:8080 or [::1]:8080";
@@ -124,7 +115,9 @@ static const char *take_option(const struct program *p, int option, struct progr
 	case OPT_CONNECTIONS:
 		return endpoint_parse_connections(optarg, &o->connections_max);
 	case OPT_MEMORY:
-		return take_memory(o);
+		return !word_parse_uint(word_of(optarg), INT64_MAX, &o->memory_bytes)
+			       ? NULL
+			       : "--memory-budget requires a number of bytes";
 	case OPT_OWN:
 		return p->take(optarg, own);
 	case OPT_FLAG:
@@ -190,7 +183,7 @@ bool program_parse(const struct program *p, int argc, char **argv, struct progra
 
 	*ret = (struct program_options){ .listen = p->listen, .is_default = true };
 	*ret_status = EXIT_USAGE;
-	if (p->listen && !endpoint_parse(p->listen, &ret->address))
+	if (p->listen && address_parse(p->listen, &ret->address))
 		return false;
 	opterr = 0;
 	while (!fault && (option = getopt_long(argc, argv, ":", table, NULL)) != -1) {
@@ -234,7 +227,7 @@ static bool open_listeners(const struct program *p, struct listeners *all)
 
 	if (failed)
 		fprintf(stderr, "topicfs %s: --listen %s: %s\n", p->name, failed->value,
-			strerror(errno));
+			strerror(-failed->fd));
 	return !failed;
 }
 
@@ -272,9 +265,9 @@ bool program_begin(const struct program *p, struct program_options *o, struct mo
 	mallopt(M_ARENA_MAX, 4);
 	if (!p->listen)
 		return open_listeners(p, &o->listeners) && restrict_peers(p, o, o->listeners.v->fd);
-	*ret_fd = address_listen(&o->address, o->is_default);
+	*ret_fd = endpoint_listen(&o->address, o->is_default);
 	if (*ret_fd < 0)
 		fprintf(stderr, "topicfs %s: --listen %s: %s\n", p->name, o->listen,
-			strerror(errno));
+			strerror(-*ret_fd));
 	return *ret_fd >= 0 && restrict_peers(p, o, *ret_fd);
 }

@@ -26,7 +26,7 @@ struct program_options {
 	const char *mount, *socket, *data; /* exactly one is set */
 	const char *listen;		   /* unparsed */
 	bool is_default;		   /* no --listen was given, so any free port will do */
-	struct sockaddr_storage address;
+	struct address address;
 	struct listeners listeners; /* replaces the three fields above if program.listen is NULL */
 	const char *tokens, *tls_cert, *tls_key, *client_ca, *security; /* paths, or NULL */
 	bool has_users;							/* --users */

@@ -1,8 +1,6 @@
 #include "programs/client/refusal.h"
 
 #include "lib/base/line_error.h"
-#include "lib/base/log.h"
-#include "lib/record/json_text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -48,37 +46,6 @@ static const struct errno_class {
 	/* The mount died during the call, or between two system calls of one operation. */
 	{ ECONNABORTED, OUTCOME_UNKNOWN, 504 },
 	{ ENOTCONN, OUTCOME_UNKNOWN, 504 },
-};
-
-static const char *const outcome_names[] = {
-	[OUTCOME_UNKNOWN] = "unknown",
-	[OUTCOME_NOT_DONE] = "not_done",
-	[OUTCOME_PARTIAL] = "partial",
-	[OUTCOME_DONE] = "done",
-};
-
-static const struct {
-	unsigned status;
-	const char *title;
-} titles[] = {
-	{ 400, "Bad Request" },
-	{ 401, "Unauthorized" },
-	{ 403, "Forbidden" },
-	{ 404, "Not Found" },
-	{ 405, "Method Not Allowed" },
-	{ 406, "Not Acceptable" },
-	{ 409, "Conflict" },
-	{ 411, "Length Required" },
-	{ 413, "Content Too Large" },
-	{ 415, "Unsupported Media Type" },
-	{ 426, "Upgrade Required" },
-	{ 422, "Unprocessable Content" },
-	{ 429, "Too Many Requests" },
-	{ 431, "Request Header Fields Too Large" },
-	{ 500, "Internal Server Error" },
-	{ 503, "Service Unavailable" },
-	{ 504, "Gateway Timeout" },
-	{ 507, "Insufficient Storage" },
 };
 
 static struct errno_class class_of(int err)
@@ -169,28 +136,6 @@ void refusal_put_number(struct refusal *r, unsigned number)
 	memcpy(detail, r->detail, sizeof(detail));
 	snprintf(r->detail, sizeof(r->detail), "message %u: %.*s", number, (int)sizeof(detail) - 32,
 		 detail);
-}
-
-void refusal_put(const struct refusal *r, struct buf *out)
-{
-	const char *title = "Error";
-
-	for (size_t i = 0; i < ARRAY_CNT(titles); i++)
-		if (titles[i].status == r->status)
-			title = titles[i].title;
-	buf_printf(out,
-		   "{\"type\":\"about:blank\",\"title\":\"%s\",\"status\":%u,\"detail\":", title,
-		   r->status);
-	json_put_string(out, r->detail, strlen(r->detail));
-	if (r->err)
-		buf_printf(out, ",\"errno\":\"%s\"", log_errno_name(r->err));
-	if (r->has_stored)
-		buf_printf(out, ",\"stored\":%llu", (unsigned long long)r->stored);
-	if (r->code) {
-		buf_printf(out, ",\"error_code\":%u,\"message\":", r->code);
-		json_put_string(out, r->detail, strlen(r->detail));
-	}
-	buf_printf(out, ",\"outcome\":\"%s\"}\n", outcome_names[r->outcome]);
 }
 
 unsigned refusal_retry_s(const struct refusal *r)

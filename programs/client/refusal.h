@@ -53,8 +53,6 @@ void refusal_put_number(struct refusal *r, unsigned number);
 /* Sets the error from an HTTP status. Returns false. */
 bool refuse_http(struct refusal *r, unsigned status, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
-/* Appends the error as a problem+json object. */
-void refusal_put(const struct refusal *r, struct buf *out);
 /* Seconds for the Retry-After header, or 0 to omit it. */
 unsigned refusal_retry_s(const struct refusal *r);
 

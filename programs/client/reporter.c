@@ -1,23 +1,23 @@
 #include "programs/client/reporter.h"
 
+#include "lib/base/clock.h"
+#include "lib/io/thread.h"
 #include "programs/client/mount_impl.h"
 
 #include <errno.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #define RETRY_MS 1000
 /* A broker that has rejected the hello is asked again after this many retries. */
 #define REJECTED_RETRIES 5U
 /* An exiting gateway waits this long for the broker to take its last report. */
-#define GOODBYE_S 2
+#define GOODBYE_MS 2000
 
 /* Like the log, this is global, because events occur in every part of a gateway. */
 static struct {
@@ -95,37 +95,6 @@ static void take_report(struct buf *out)
 
 /* ---- The connection ---- */
 
-static bool transfer(int fd, short direction, uint8_t *data, size_t len)
-{
-	while (len) {
-		ssize_t done = direction == POLLIN ? read(fd, data, len) : write(fd, data, len);
-
-		if (!done || (done < 0 && errno != EINTR))
-			return false;
-		data += MAX(done, 0);
-		len -= (size_t)MAX(done, 0);
-	}
-	return true;
-}
-
-/* Sends a frame, and replaces it with the body of the response. */
-static bool exchange(int fd, struct buf *frame)
-{
-	uint8_t prefix[4];
-	size_t len;
-
-	if (buf_err(frame) || !transfer(fd, POLLOUT, frame->data, frame->len) ||
-	    !transfer(fd, POLLIN, prefix, sizeof(prefix)))
-		return false;
-	/* A signal has a negative length, and ends the connection too. */
-	len = (uint32_t)socket_frame_len(prefix);
-	buf_reset(frame);
-	if (len > REPORT_FRAME_MAX || buf_reserve(frame, len))
-		return false;
-	frame->len = len;
-	return transfer(fd, POLLIN, frame->data, len);
-}
-
 /* Fails with -ENOTCONN, or with the error of the broker's welcome. */
 static int connect_to_broker(void)
 {
@@ -143,19 +112,11 @@ static void publish(const struct gateway_status *status, bool is_live)
 	pthread_mutex_unlock(&self.lock);
 }
 
-static int64_t now_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 int64_t reporter_silence_ms(void)
 {
 	int64_t status_ms = self.status_ms;
 
-	return status_ms ? now_ms() - status_ms : 0;
+	return status_ms ? clock_read_ms(CLOCK_MONOTONIC) - status_ms : 0;
 }
 
 static void converse(int fd)
@@ -167,9 +128,10 @@ static void converse(int fd)
 		buf_reset(&frame);
 		take_report(&frame);
 		self.has_reported = true;
-		if (!exchange(fd, &frame) || gateway_status_decode(frame.data, frame.len, &status))
+		if (mount_exchange_frame(fd, &frame) ||
+		    gateway_status_decode(frame.data, frame.len, &status))
 			break;
-		self.status_ms = now_ms();
+		self.status_ms = clock_read_ms(CLOCK_MONOTONIC);
 		publish(&status, true);
 	}
 	self.status_ms = 0;
@@ -186,7 +148,7 @@ static void publish_from_file(void)
 
 	if (self.report.kind == GATEWAY_KAFKA &&
 	    mount_read(self.mount, &text, &ignored, "cluster/controller"))
-		status.controller = (struct word){ (const char *)text.data, text.len };
+		status.controller = word_of_buf(&text);
 	publish(&status, false);
 	buf_fini(&text);
 }
@@ -221,19 +183,6 @@ void reporter_subscribe(reporter_callback *call, void *ctx)
 	self.subscribers[self.subscriber_cnt++].ctx = ctx;
 }
 
-static bool start_thread(void *(*body)(void *), pthread_t *ret)
-{
-	sigset_t every, before;
-	int r;
-
-	/* This also blocks the SIGPIPE of a write to a broker that has exited. */
-	sigfillset(&every);
-	pthread_sigmask(SIG_SETMASK, &every, &before);
-	r = pthread_create(ret, NULL, body, NULL);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return !r;
-}
-
 bool reporter_start(enum gateway_kind kind, uint16_t port, const struct mount *m)
 {
 	pthread_t thread;
@@ -242,8 +191,9 @@ bool reporter_start(enum gateway_kind kind, uint16_t port, const struct mount *m
 	self.report.kind = kind;
 	self.report.port = port;
 	/* Gateways in different containers can have the same process ID. */
-	self.report.instance = (uint64_t)now_ms() << 38 | (uint64_t)getpid() << 16 | port;
-	return start_thread(run, &thread) && !pthread_detach(thread);
+	self.report.instance =
+		(uint64_t)clock_read_ms(CLOCK_MONOTONIC) << 38 | (uint64_t)getpid() << 16 | port;
+	return !thread_start(&thread, run, NULL) && !pthread_detach(thread);
 }
 
 /* This uses a new connection, on which the broker does not delay the report. */
@@ -255,7 +205,7 @@ static void *send_last_report(void *arg)
 	if (fd < 0)
 		return NULL;
 	take_report(&frame);
-	exchange(fd, &frame);
+	mount_exchange_frame(fd, &frame);
 	buf_fini(&frame);
 	close(fd);
 	return NULL;
@@ -270,10 +220,9 @@ void reporter_stop(void)
 	self.subscriber_cnt = 0;
 	self.report.is_ending = true;
 	pthread_mutex_unlock(&self.lock);
-	if (!self.has_reported || !start_thread(send_last_report, &thread))
+	if (!self.has_reported || thread_start(&thread, send_last_report, NULL))
 		return;
-	clock_gettime(CLOCK_REALTIME, &limit);
-	limit.tv_sec += GOODBYE_S;
+	limit = timespec_of_ms(clock_read_ms(CLOCK_REALTIME) + GOODBYE_MS);
 	if (pthread_timedjoin_np(thread, NULL, &limit))
 		pthread_detach(thread);
 }

@@ -1,6 +1,7 @@
 #include "programs/client/secret_file.h"
 
 #include "lib/base/limits.h"
+#include "lib/io/transfer.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,17 +9,11 @@
 
 int secret_file_read(const char *path, struct buf *ret)
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC), r = fd < 0 ? -errno : 0;
+	int fd = open(path, O_RDONLY | O_CLOEXEC), r;
 
-	for (ssize_t len = 1; !r && len;) {
-		r = ret->len > 16 * MIB ? -EFBIG : buf_reserve(ret, 4096);
-		len = r ? 0 : read(fd, ret->data + ret->len, ret->cap - ret->len);
-		if (len < 0)
-			r = -errno;
-		else
-			ret->len += (size_t)len;
-	}
-	if (fd >= 0)
-		close(fd);
+	if (fd < 0)
+		return -errno;
+	r = transfer_read_all(fd, 16 * MIB, TRANSFER_NO_DEADLINE, ret);
+	close(fd);
 	return r;
 }

@@ -108,15 +108,8 @@ void text_put_words(struct word line, struct buf *out)
 		}
 		buf_put_u8(out, '[');
 		while (value.len) {
-			const char *comma = memchr(value.text, ',', value.len);
-			struct word item = { value.text,
-					     comma ? (size_t)(comma - value.text) : value.len };
-
-			put_scalar(name, item, out);
-			value.text += item.len + (comma != NULL);
-			value.len -= item.len + (comma != NULL);
-			if (comma)
-				buf_put_u8(out, ',');
+			put_scalar(name, word_take_item(&value, ','), out);
+			buf_put_str(out, value.len ? "," : "");
 		}
 		buf_put_u8(out, ']');
 	}

@@ -1,9 +1,9 @@
 #include "programs/http/admission.h"
 
+#include "lib/base/clock.h"
 #include "programs/client/text.h"
 #include "programs/client/usage.h"
 #include "programs/http/calls.h"
-#include "programs/http/feed.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -68,7 +68,8 @@ void admission_free(struct admission *a)
 static unsigned keys_of(struct admission *a, const struct mount *m, uint32_t uid, bool reads)
 {
 	_Atomic uint64_t *slot = &a->known[uid % ARRAY_CNT(a->known)];
-	uint64_t tag = (uint64_t)uid << 32 | (uint32_t)(wait_now_ms() / PERIOD_MS) << 8;
+	uint64_t tag = (uint64_t)uid << 32 | (uint32_t)(clock_read_ms(CLOCK_MONOTONIC) / PERIOD_MS)
+						     << 8;
 	uint64_t entry = atomic_load_explicit(slot, memory_order_relaxed);
 
 	if ((entry & ~KEYS_MASK) != tag || (reads && !(entry >> QUOTA_CONSUME & 1))) {
@@ -96,14 +97,12 @@ static int ask_rate(struct seat *s, enum quota_key key, struct refusal *r)
 	const char *name = quota_key_name(key);
 	ssize_t len = mount_file_write(s->file, name, strlen(name), MOUNT_POS_CURRENT, NULL);
 	struct buf text = { 0 };
-	struct word line;
-	size_t pos = 0;
 
 	if (len != -EDQUOT)
 		return (int)MIN(len, 0);
 	r->retry_s = 1;
-	if (mount_file_read(s->file, &text, 32, NULL) > 0 && text_line(&text, &pos, &line))
-		r->retry_s = (unsigned)word_uint(line);
+	if (mount_file_read(s->file, &text, 32, NULL) > 0)
+		r->retry_s = (unsigned)word_uint(text_first_line(&text));
 	buf_fini(&text);
 	refuse(r, EDQUOT, "uid %u is over its quota %s; retry in %u s", s->uid, name, r->retry_s);
 	return -EDQUOT;

@@ -1,7 +1,10 @@
 #include "programs/http/append.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/hash.h"
 #include "lib/base/list.h"
+#include "lib/base/sort.h"
+#include "lib/base/word_parse.h"
 #include "programs/client/text.h"
 #include "programs/http/feed.h"
 #include "programs/http/limits.h"
@@ -191,7 +194,7 @@ static bool falls_back(struct appender *a, struct refusal *r)
 /* Rereads the topic's settings if the cached ones have expired. The caller holds the lock. */
 static bool refresh(struct appender *a, struct refusal *r)
 {
-	int64_t now_ms = mount_now_ms();
+	int64_t now_ms = clock_read_ms(CLOCK_REALTIME);
 	struct word hot;
 	struct buf text;
 	bool good;
@@ -234,13 +237,11 @@ void appenders_forget(struct appenders *all, const char *topic)
 
 static bool is_hot(const struct appender *a, const struct buf *key)
 {
-	const uint8_t *p = a->hot_keys.data, *end = p + a->hot_keys.len, *comma;
+	struct word list = word_of_buf(&a->hot_keys);
 
-	for (; p < end; p = comma + 1) {
-		comma = memchr(p, ',', (size_t)(end - p));
-		if ((size_t)(comma - p) == key->len && !memcmp(p, key->data, key->len))
+	while (list.len)
+		if (!word_compare(word_take_item(&list, ','), word_of_buf(key)))
 			return true;
-	}
 	return false;
 }
 
@@ -348,13 +349,6 @@ static bool place_lines(struct appender *a, struct batch *run, uint32_t cnt)
 	return true;
 }
 
-static int by_value(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return x < y ? -1 : x > y;
-}
-
 /* Copies the places of a run's lines to its batches. */
 static void copy_places(struct batch *run, const struct place *places)
 {
@@ -373,8 +367,8 @@ static bool match(const struct place *acks, uint64_t *lines, uint64_t *order, ui
 
 	for (uint32_t i = 0; i < cnt; i++)
 		order[i] = (uint64_t)acks[i].partition << 32 | i;
-	qsort(lines, cnt, sizeof(*lines), by_value);
-	qsort(order, cnt, sizeof(*order), by_value);
+	qsort(lines, cnt, sizeof(*lines), order_u64);
+	qsort(order, cnt, sizeof(*order), order_u64);
 	for (uint32_t i = 0; good && i < cnt; i++) {
 		good = lines[i] >> 32 == order[i] >> 32;
 		ret[(uint32_t)lines[i]] = acks[(uint32_t)order[i]];
@@ -497,7 +491,7 @@ static void write_combined(struct appender *a, struct batch *run, uint32_t cnt)
 	is_stale = run->is_stale;
 	run->stored = run->number = 0;
 	if (why.outcome != OUTCOME_NOT_DONE)
-		a->uncombined_until_ms = wait_now_ms() + UNCOMBINED_MS;
+		a->uncombined_until_ms = clock_read_ms(CLOCK_MONOTONIC) + UNCOMBINED_MS;
 	for (struct batch *b = run; b; b = b->next) {
 		struct batch *next = b->next;
 
@@ -554,7 +548,7 @@ static struct batch *take_run(struct appender *a, uint32_t *ret_cnt)
 	uint32_t cnt = run->cnt, max = run->parts ? appender_json_max(a) : UINT32_MAX;
 	size_t len = run->len;
 
-	if (run->parts && wait_now_ms() < a->uncombined_until_ms)
+	if (run->parts && clock_read_ms(CLOCK_MONOTONIC) < a->uncombined_until_ms)
 		max = cnt;
 	for (; end->next; end = end->next) {
 		struct batch *b = end->next;

@@ -123,6 +123,8 @@ bool call_link_report(struct request *q, struct answer *a);
 /* settings.c */
 bool call_link_setting_list(struct request *q, struct answer *a);
 bool call_setting_list(struct request *q, struct answer *a);
+/* Converts a body such as {"config":{"session.timeout.ms":600000}} to lines for a config file. */
+bool settings_parse_change(struct request *q, struct buf *config);
 
 /* files.c */
 bool call_files(struct request *q, struct answer *a);

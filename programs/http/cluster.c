@@ -3,8 +3,6 @@
 #include "programs/client/text.h"
 #include "programs/http/calls.h"
 
-#include <errno.h>
-
 #define ERRORS_DEFAULT 50U
 #define ERRORS_MAX 1000U
 
@@ -21,9 +19,7 @@ bool call_cluster(struct request *q, struct answer *a)
 		buf_printf(&a->body, "%s\"%s\":", i ? "," : "{", files[i]);
 		/* There is only one controller, so it is an object instead of an array. */
 		if (i == 1)
-			text_put_words(
-				(struct word){ (char *)text.data, text.len - (text.len > 0) },
-				&a->body);
+			text_put_words(text_first_line(&text), &a->body);
 		else
 			text_put_lines(&text, &a->body);
 	}
@@ -172,25 +168,19 @@ bool call_problems(struct request *q, struct answer *a)
 
 static bool check_broker(struct request *q, bool needs_replicas)
 {
-	struct buf text;
-	struct word line;
-	size_t pos = 0;
-	bool good;
+	struct buf text = { 0 };
+	bool good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/controller");
+	const struct word line = text_first_line(&text);
+	const unsigned long long lagging = word_uint(text_value(line, "lagging"));
 
-	buf_init(&text);
-	good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/controller");
-	if (good && text_line(&text, &pos, &line)) {
-		if (!word_uint(text_value(line, "id")))
-			good = refuse_http(
-				&q->refusal, 503,
-				"no quorum: the broker has no contact with a controller");
-		else if (word_is(text_value(line, "state"), "rejoining"))
-			good = refuse_http(&q->refusal, 503, "the broker is rejoining the quorum");
-		else if (needs_replicas && word_uint(text_value(line, "lagging")))
-			good = refuse_http(
-				&q->refusal, 503, "the broker is out of sync for %llu partitions",
-				(unsigned long long)word_uint(text_value(line, "lagging")));
-	}
+	if (good && !word_uint(text_value(line, "id")))
+		good = refuse_http(&q->refusal, 503,
+				   "no quorum: the broker has no contact with a controller");
+	else if (good && word_is(text_value(line, "state"), "rejoining"))
+		good = refuse_http(&q->refusal, 503, "the broker is rejoining the quorum");
+	else if (good && needs_replicas && lagging)
+		good = refuse_http(&q->refusal, 503,
+				   "the broker is out of sync for %llu partitions", lagging);
 	buf_fini(&text);
 	return good;
 }

@@ -9,13 +9,10 @@ bool committed_read(const struct mount *mount, const char *group, const char *to
 		    uint32_t partition, int64_t *ret, struct refusal *r)
 {
 	struct buf text = { 0 };
-	struct word line, first;
-	size_t pos = 0;
 	bool good = mount_read(mount, &text, r, "groups/%s/offsets/%s/%u", group, topic, partition);
+	struct word line = text_first_line(&text), first;
 
-	*ret = -1;
-	if (good && text_line(&text, &pos, &line) && text_word(&line, &first))
-		*ret = (int64_t)word_uint(first);
+	*ret = good && text_word(&line, &first) ? (int64_t)word_uint(first) : -1;
 	buf_fini(&text);
 	return good;
 }

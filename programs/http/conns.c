@@ -1,6 +1,6 @@
 #include "programs/http/conns.h"
 
-#include "programs/http/feed.h"
+#include "lib/base/clock.h"
 #include "programs/http/limits.h"
 
 #include <netinet/in.h>
@@ -21,13 +21,12 @@ void conns_init(struct conns *cs, unsigned share, bool has_logins, uint32_t idle
 struct conn *conns_add(struct conns *cs, int fd)
 {
 	struct conn *c = calloc(1, sizeof(*c));
-	struct sockaddr_storage peer;
-	socklen_t len = sizeof(peer);
+	struct address peer;
 
 	if (!c)
 		return NULL;
-	*c = (struct conn){ .fd = fd, .last_ms = wait_now_ms() };
-	if (!getpeername(fd, (struct sockaddr *)&peer, &len))
+	*c = (struct conn){ .fd = fd, .last_ms = clock_read_ms(CLOCK_MONOTONIC) };
+	if (!address_of_peer(fd, &peer))
 		address_print_host(&peer, c->peer);
 	/* A client that stops reading its response also counts as idle. The kernel detects that. */
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &cs->idle_ms, sizeof(cs->idle_ms));
@@ -56,7 +55,7 @@ void conns_remove(struct conns *cs, struct conn *c)
 
 void conns_touch(struct conns *cs, struct conn *c, bool is_busy)
 {
-	int64_t now_ms = wait_now_ms();
+	int64_t now_ms = clock_read_ms(CLOCK_MONOTONIC);
 
 	if (!c)
 		return;
@@ -69,7 +68,7 @@ void conns_touch(struct conns *cs, struct conn *c, bool is_busy)
 /* After shutdown(), the connection's thread reads end of file and closes the socket. */
 void conns_tick(struct conns *cs)
 {
-	int64_t now_ms = wait_now_ms();
+	int64_t now_ms = clock_read_ms(CLOCK_MONOTONIC);
 
 	pthread_mutex_lock(&cs->lock);
 	LIST_FOREACH(pos, &cs->all) {

@@ -3,7 +3,7 @@
 #define TOPICFS_HTTP_CONNS_H
 
 #include "lib/base/list.h"
-#include "programs/client/address.h"
+#include "lib/net/address.h"
 #include "programs/client/shares.h"
 #include "programs/security/logins.h"
 
@@ -18,7 +18,7 @@ struct conn {
 	bool is_over;	 /* accepted above the connection limit */
 	/* Only for the connection's thread. */
 	struct conn_seat seat; /* unused without logins, and above the limit */
-	char peer[ADDRESS_TEXT_LEN];
+	char peer[ADDRESS_TEXT_MAX];
 	bool is_admitted;      /* by local_peer_is_admitted() */
 	bool has_shaken_hands; /* the TLS handshake has finished */
 	bool has_checked_certificate;

@@ -2,6 +2,7 @@
  * GET /api/v1/topics/T/messages: a stateless read, a stream of server-sent events, or a poll by a
  * group member.
  */
+#include "lib/base/clock.h"
 #include "programs/client/text.h"
 #include "programs/http/calls.h"
 #include "programs/http/feed.h"
@@ -416,14 +417,9 @@ static bool refuse_selection(struct request *q, const struct selection *s)
 static bool note_instance(struct reading *rd)
 {
 	struct request *q = rd->q;
-	struct mount_attr attr;
 
-	if (rd->deadline_ms <= wait_now_ms())
-		return true;
-	if (!mount_stat(&q->http->mount, &attr, &q->refusal, "topics/%s", q->name))
-		return false;
-	rd->instance = attr.inode;
-	return true;
+	return rd->deadline_ms <= clock_read_ms(CLOCK_MONOTONIC) ||
+	       mount_topic_instance(&q->http->mount, q->name, &rd->instance, &q->refusal);
 }
 
 static bool read_records(struct request *q, struct answer *a, const struct selection *s,
@@ -492,7 +488,7 @@ bool call_consume(struct request *q, struct answer *a)
 	    !request_number(q, "max_messages", 1, HTTP_MESSAGES_MAX, HTTP_MESSAGES_DEFAULT, &max) ||
 	    !take_timeout(q, group ? HTTP_WAIT_DEFAULT_MS : 0, &timeout_ms))
 		return false;
-	deadline_ms = wait_now_ms() + (int64_t)timeout_ms;
+	deadline_ms = clock_read_ms(CLOCK_MONOTONIC) + (int64_t)timeout_ms;
 	if (request_arg(q, "to") && !follows)
 		return refuse_http(&q->refusal, 400, "to requires Accept: text/event-stream");
 	if (request_arg(q, "sequence") && !group)

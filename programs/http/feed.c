@@ -1,35 +1,24 @@
 #include "programs/http/feed.h"
 
-#include "lib/base/limits.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
+
+#include "lib/base/clock.h"
 
 /* Quiet streams use a small buffer. Each read that fills the buffer makes the next read four times
  * as large. */
 #define READ_MIN 4096
 #define READ_MAX (256 * 1024)
 
-bool feed_open_path(struct feed *f, const struct mount *m, int flags, const char *path,
-		    struct refusal *r)
-{
-	*f = (struct feed){ .file = mount_file_open(m, flags | O_NONBLOCK, r, "%s", path) };
-	return f->file;
-}
-
 bool feed_open(struct feed *f, const struct mount *m, const char *topic, const char *name,
 	       bool is_decoded, struct refusal *r)
 {
-	char path[PATH_MAX];
+	const int flags = O_RDONLY | (strstr(name, "..") ? 0 : O_NONBLOCK);
 
-	snprintf(path, sizeof(path), "topics/%s/%s.json%s", topic, name, is_decoded ? "l" : "");
-	if (!strstr(name, ".."))
-		return feed_open_path(f, m, O_RDONLY, path, r);
-	*f = (struct feed){ .file = mount_file_open(m, O_RDONLY, r, "%s", path) };
+	*f = (struct feed){ .file = mount_file_open(m, flags, r, "topics/%s/%s.json%s", topic, name,
+						    is_decoded ? "l" : "") };
 	return f->file;
 }
 
@@ -99,16 +88,8 @@ bool feed_is_disconnected(const struct refusal *r)
 	return r->err == ENOTCONN || r->err == ECONNABORTED;
 }
 
-int64_t wait_now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
-enum wait_end wait_readable(const int *fds, unsigned cnt, int client_fd, int quit_fd,
-			    int64_t deadline_ms)
+enum wait_end feeds_wait(const struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
+			 int64_t deadline_ms)
 {
 	struct pollfd few[8], *p = cnt + 2 > ARRAY_CNT(few) ? calloc(cnt + 2, sizeof(*p)) : few;
 	enum wait_end end = WAIT_TIMEOUT;
@@ -119,8 +100,9 @@ enum wait_end wait_readable(const int *fds, unsigned cnt, int client_fd, int qui
 	p[0] = (struct pollfd){ .fd = client_fd, .events = POLLRDHUP };
 	p[1] = (struct pollfd){ .fd = quit_fd, .events = POLLIN };
 	for (unsigned i = 0; i < cnt; i++)
-		p[i + 2] = (struct pollfd){ .fd = fds[i], .events = POLLIN };
-	while ((left_ms = deadline_ms - wait_now_ms()) > 0) {
+		p[i + 2] = (struct pollfd){ .fd = mount_file_poll_fd(feeds[i].file),
+					    .events = POLLIN };
+	while ((left_ms = deadline_ms - clock_read_ms(CLOCK_MONOTONIC)) > 0) {
 		int ready = poll(p, cnt + 2, (int)MIN(left_ms, INT_MAX));
 
 		if (ready <= 0)
@@ -130,21 +112,5 @@ enum wait_end wait_readable(const int *fds, unsigned cnt, int client_fd, int qui
 	}
 	if (p != few)
 		free(p);
-	return end;
-}
-
-enum wait_end feeds_wait(struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
-			 int64_t deadline_ms)
-{
-	int few[16] = { 0 }, *fds = cnt > ARRAY_CNT(few) ? calloc(cnt, sizeof(*fds)) : few;
-	enum wait_end end;
-
-	if (!fds)
-		return WAIT_GONE;
-	for (unsigned i = 0; i < cnt; i++)
-		fds[i] = mount_file_poll_fd(feeds[i].file);
-	end = wait_readable(fds, cnt, client_fd, quit_fd, deadline_ms);
-	if (fds != few)
-		free(fds);
 	return end;
 }

@@ -21,9 +21,6 @@ enum feed_got { FEED_LINE, FEED_NOTHING, FEED_FAILED };
  * Returns false with the error in *r. */
 bool feed_open(struct feed *f, const struct mount *m, const char *topic, const char *name,
 	       bool is_decoded, struct refusal *r);
-/* Like feed_open(), for any file that returns lines. */
-bool feed_open_path(struct feed *f, const struct mount *m, int flags, const char *path,
-		    struct refusal *r);
 /* Also accepts a feed that is zeroed or failed to open. */
 void feed_close(struct feed *f);
 /* Gets the next record without its newline. The line is valid until the next call. Returns
@@ -40,13 +37,8 @@ bool feed_is_disconnected(const struct refusal *r);
 
 enum wait_end { WAIT_READY, WAIT_TIMEOUT, WAIT_GONE /* disconnect or shutdown */ };
 
-/* Waits until one of the descriptors is readable. */
-enum wait_end wait_readable(const int *fds, unsigned cnt, int client_fd, int quit_fd,
-			    int64_t deadline_ms);
-/* The same for feeds that have returned FEED_NOTHING. */
-enum wait_end feeds_wait(struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
+/* Waits until one of the feeds, which have returned FEED_NOTHING or are closed, is readable. */
+enum wait_end feeds_wait(const struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
 			 int64_t deadline_ms);
-/* Monotonic time. */
-int64_t wait_now_ms(void);
 
 #endif

@@ -6,13 +6,12 @@
  * login, seat and quota therefore last that long. libmicrohttpd's own upgrade would copy all TLS
  * traffic through another socket pair and thread.
  */
+#include "lib/base/clock.h"
 #include "lib/protocol/thin.h"
 #include "programs/client/liveness.h"
-#include "programs/client/mount_impl.h"
 #include "programs/client/mux.h"
 #include "programs/client/reporter.h"
 #include "programs/http/calls.h"
-#include "programs/http/feed.h"
 #include "programs/http/guard.h"
 #include "programs/http/limits.h"
 #include "programs/http/upgrade.h"
@@ -160,10 +159,10 @@ static bool may_buffer(void *ctx, size_t len)
 static int relay(struct thin_client *t, struct mux *m)
 {
 	int period_ms = (int)t->silence_ms / 3, check_ms = MIN(period_ms, CHECK_MS), r;
-	int64_t checked_ms = wait_now_ms(), verified_ms = checked_ms;
+	int64_t checked_ms = clock_read_ms(CLOCK_MONOTONIC), verified_ms = checked_ms;
 
 	while (!(r = mux_step(m, check_ms))) {
-		int64_t now_ms = wait_now_ms();
+		int64_t now_ms = clock_read_ms(CLOCK_MONOTONIC);
 
 		if (mux_was_woken(m))
 			return -ESHUTDOWN;
@@ -210,7 +209,7 @@ static void report_end(const struct request *q, const char *why)
 {
 	static _Atomic int64_t logged_s;
 	const char *user = q->user ? q->user->name : "(own)";
-	int64_t now_s = wait_now_ms() / 1000;
+	int64_t now_s = clock_read_ms(CLOCK_MONOTONIC) / 1000;
 
 	reporter_count(GATEWAY_THIN_DROPPED, "from %s, user %s: %s", q->conn->peer, user, why);
 	if (atomic_exchange(&logged_s, now_s) != now_s)
@@ -276,6 +275,7 @@ bool call_files(struct request *q, struct answer *a)
 
 void thin_clients_await_end(void)
 {
-	for (int64_t end_ms = wait_now_ms() + STOP_MS; client_cnt && wait_now_ms() < end_ms;)
+	for (int64_t end_ms = clock_read_ms(CLOCK_MONOTONIC) + STOP_MS;
+	     client_cnt && clock_read_ms(CLOCK_MONOTONIC) < end_ms;)
 		poll(NULL, 0, 5);
 }

@@ -1,8 +1,8 @@
 #include "programs/http/follow.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/duration.h"
 #include "lib/base/hash.h"
-#include "lib/base/limits.h"
 #include "programs/http/calls.h"
 #include "programs/http/event_id.h"
 #include "programs/http/feed.h"
@@ -67,7 +67,7 @@ static struct stream *stream_new(struct request *q, const struct follow_query *q
 	s->client_fd = request_socket(q);
 	s->id.is_all = query->is_all;
 	s->is_decoded = q->is_decoded;
-	s->reported_ms = wait_now_ms();
+	s->reported_ms = clock_read_ms(CLOCK_MONOTONIC);
 	if (*query->to)
 		snprintf(s->to, sizeof(s->to), "..%s", query->to);
 	if (query->filter && !(s->filter = filter_new(query->filter, &q->refusal))) {
@@ -215,7 +215,6 @@ static bool start_again(struct request *q, const struct follow_query *query, str
  * there is no record. */
 static bool peek(struct request *q, const char *position, struct place *ret, struct refusal *r)
 {
-	struct buf text = { 0 };
 	char name[PATH_MAX];
 	struct feed feed;
 	enum feed_got got;
@@ -228,9 +227,8 @@ static bool peek(struct request *q, const char *position, struct place *ret, str
 		return false;
 	got = feed_next(&feed, r, &line, &len);
 	good = got != FEED_FAILED;
-	if (got == FEED_LINE && !message_put_given(line, len, false, &text, ret))
+	if (got == FEED_LINE && !place_parse(line, len, ret))
 		good = refuse_http(r, 500, "the mount returned a malformed record");
-	buf_fini(&text);
 	feed_close(&feed);
 	return good;
 }
@@ -338,7 +336,6 @@ static bool scan_starts(struct request *q, struct stream *s)
 {
 	size_t len, total = 0, max = (size_t)s->starts.cnt * LOOKUP_BYTES;
 	struct refusal ignored = { 0 };
-	struct buf text = { 0 };
 	struct place place;
 	struct feed feed;
 	enum feed_got got;
@@ -349,14 +346,12 @@ static bool scan_starts(struct request *q, struct stream *s)
 	if (!feed_open(&feed, &q->http->mount, q->name, name, false, &ignored))
 		return false;
 	while ((got = feed_next(&feed, &ignored, &line, &len)) == FEED_LINE) {
-		buf_reset(&text);
 		total += len;
-		if (total > max || !message_put_given(line, len, false, &text, &place))
+		if (total > max || !place_parse(line, len, &place))
 			break;
 		if (place.offset < offsets_get(&s->starts, place.partition))
 			offsets_set(&s->starts, place.partition, place.offset);
 	}
-	buf_fini(&text);
 	feed_close(&feed);
 	return got == FEED_NOTHING;
 }
@@ -413,7 +408,7 @@ static void pin_starts(struct request *q, const struct follow_query *query, stru
 		offsets_read(&s->starts, &q->http->mount, q->name, "end",
 			     s->id.is_all ? OFFSETS_ALL : (int64_t)query->partition, &ignored);
 
-	snprintf(s->id.base, sizeof(s->id.base), "t%lld", (long long)mount_now_ms());
+	snprintf(s->id.base, sizeof(s->id.base), "t%lld", (long long)clock_read_ms(CLOCK_REALTIME));
 	if (*query->from == '-') {
 		is_known = is_known && rewind_starts(q, query, s);
 		if (!is_known)
@@ -451,7 +446,7 @@ static bool start_at_position(struct request *q, const struct follow_query *quer
 	 * -N, the first record supplies the time. */
 	if (!strcmp(from, "latest") || is_age)
 		snprintf(s->id.base, sizeof(s->id.base), "t%lld",
-			 (long long)MAX(mount_now_ms() - age_ms, 0));
+			 (long long)MAX(clock_read_ms(CLOCK_REALTIME) - age_ms, 0));
 	else if (*from != '-')
 		snprintf(s->id.base, sizeof(s->id.base), "%s", from);
 	if (is_relative(from) && !*s->to) {
@@ -516,7 +511,7 @@ static void put_progress(struct stream *s, const char *type)
 	buf_printf(&s->out, "event: %s\ndata: {\"scanned\":%llu}\n\n", type,
 		   (unsigned long long)s->scanned);
 	s->reported = s->scanned;
-	s->reported_ms = wait_now_ms();
+	s->reported_ms = clock_read_ms(CLOCK_MONOTONIC);
 }
 
 static bool has_progress(const struct stream *s)
@@ -550,7 +545,7 @@ static void put_record(struct stream *s, const char *line, size_t len)
 	}
 	if (matches < 0 || buf_err(&text))
 		s->out.err = -ENOMEM;
-	if (has_progress(s) && wait_now_ms() - s->reported_ms >= PROGRESS_MS)
+	if (has_progress(s) && clock_read_ms(CLOCK_MONOTONIC) - s->reported_ms >= PROGRESS_MS)
 		put_progress(s, "progress");
 	buf_fini(&text);
 }
@@ -560,7 +555,7 @@ static void put_error(struct stream *s, const struct refusal *r)
 	struct buf text;
 
 	buf_init(&text);
-	refusal_put(r, &text);
+	message_put_problem(r, &text);
 	buf_put_str(&s->out, "event: error\n");
 	put_data(s, &text);
 	buf_fini(&text);
@@ -606,7 +601,7 @@ static bool take_event(struct stream *s)
 static bool wait_event(struct stream *s)
 {
 	enum wait_end end = feeds_wait(s->feeds, s->cnt, s->client_fd, s->http->quit_fd,
-				       wait_now_ms() + KEEPALIVE_MS);
+				       clock_read_ms(CLOCK_MONOTONIC) + KEEPALIVE_MS);
 
 	if (end == WAIT_TIMEOUT)
 		buf_put_str(&s->out, ":\n\n");

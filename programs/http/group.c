@@ -40,12 +40,10 @@ bool call_group_get(struct request *q, struct answer *a)
 /* Appends the names in the field "problems" of `state`, separated by commas. */
 static void take_problems(struct scan *s, struct buf *out)
 {
-	struct scan_value name, value;
+	struct scan_value value;
 
-	for (scan_open(s, '['); scan_element(s);) {
-		for (scan_open(s, '{'); scan_member(s, &name) && scan_value(s, &value);) {
-			if (!scan_is(&name, "name"))
-				continue;
+	for (scan_open(s, '['); scan_element(s) && scan_open(s, '{');) {
+		while (scan_find(s, "name") && scan_value(s, &value)) {
 			buf_put_str(out, out->len ? "," : "");
 			word_put((struct word){ value.text, value.len }, out);
 		}
@@ -166,29 +164,21 @@ struct commit {
 /* {"partition":0,"offset":7,"metadata":"…"} */
 static bool take_offset(struct scan *s, struct commit *c)
 {
-	struct scan_value name, value, metadata = { 0 };
-	uint64_t partition = UINT64_MAX, offset = UINT64_MAX;
+	enum { PARTITION, OFFSET, METADATA, CNT };
+	static const char *const names[CNT] = { "partition", "offset", "metadata" };
+	struct scan_value v[CNT], metadata;
+	uint64_t partition, offset;
 	size_t begin;
 
-	scan_open(s, '{');
-	while (scan_member(s, &name) && scan_value(s, &value)) {
-		if (scan_is(&name, "partition")) {
-			if (!scan_uint(&value, PARTITION_CNT_MAX - 1, &partition))
-				return scan_fail(s, "partition must be a valid partition number");
-		} else if (scan_is(&name, "offset")) {
-			if (!scan_uint(&value, INT64_MAX, &offset))
-				return scan_fail(s, "offset must be a non-negative integer");
-		} else if (scan_is(&name, "metadata")) {
-			metadata = value;
-		} else {
-			return scan_fail(s,
-					 "unknown field; expected partition, offset or metadata");
-		}
-	}
-	if (s->why)
+	if (!scan_fields(s, names, CNT, "unknown field; expected partition, offset or metadata", v))
 		return false;
-	if (partition == UINT64_MAX || offset == UINT64_MAX)
+	metadata = v[METADATA];
+	if (!v[PARTITION].text || !v[OFFSET].text)
 		return scan_fail(s, "partition and offset are required");
+	if (!scan_uint(&v[PARTITION], PARTITION_CNT_MAX - 1, &partition))
+		return scan_fail(s, "partition must be a valid partition number");
+	if (!scan_uint(&v[OFFSET], INT64_MAX, &offset))
+		return scan_fail(s, "offset must be a non-negative integer");
 	if (metadata.type != SCAN_NULL && metadata.type != SCAN_STRING)
 		return scan_fail(s, "metadata must be a string or null");
 	buf_printf(&c->lines, "%llu %llu ", (unsigned long long)partition,
@@ -254,7 +244,7 @@ bool call_group_commit(struct request *q, struct answer *a)
 		buf_put(&lines, line.text, line.len);
 		buf_put_u8(&lines, '\n');
 	}
-	if (good && (buf_err(&lines) || buf_err(&c.response)))
+	if (good && (buf_err(&c.lines) || buf_err(&c.response)))
 		good = refuse(&q->refusal, ENOMEM, "not enough memory for the commit");
 	good = good &&
 	       mount_write(&q->http->mount, &lines, &q->refusal, "groups/%s/commit", q->name);

@@ -17,13 +17,8 @@
  * rejected. */
 static bool take_text(struct scan *s, struct buf *out)
 {
-	struct scan_value value;
-
-	if (!scan_value(s, &value))
+	if (!scan_text(s, "a name or position must be a string", out))
 		return false;
-	if (value.type != SCAN_STRING)
-		return scan_fail(s, "a name or position must be a string");
-	scan_decode(&value, out);
 	for (size_t i = 0; i < out->len; i++)
 		if (out->data[i] < ' ')
 			return scan_fail(s,
@@ -69,30 +64,14 @@ bool call_group_make(struct request *q, struct answer *a)
 	return good;
 }
 
-/* {"config":{"session.timeout.ms":600000}} */
 bool call_group_change(struct request *q, struct answer *a)
 {
-	struct scan_value member;
-	struct buf config;
-	struct scan s;
-	bool good;
+	struct buf config = { 0 };
+	bool good =
+		settings_parse_change(q, &config) &&
+		mount_write(&q->http->mount, &config, &q->refusal, "groups/%s/config", q->name) &&
+		put_changed(q, a);
 
-	buf_init(&config);
-	scan_init(&s, q->body.data, q->body.len);
-	scan_open(&s, '{');
-	while (scan_member(&s, &member))
-		if (scan_is(&member, "config"))
-			text_take_settings(&s, &config);
-		else
-			scan_fail(&s, "unknown field; expected config");
-	if (!scan_end(&s))
-		good = refuse_http(&q->refusal, 400, "invalid request body: %s", s.why);
-	else if (!config.len)
-		good = refuse_http(&q->refusal, 400, "the request body contains no settings");
-	else
-		good = mount_write(&q->http->mount, &config, &q->refusal, "groups/%s/config",
-				   q->name) &&
-		       put_changed(q, a);
 	buf_fini(&config);
 	return good;
 }

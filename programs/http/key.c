@@ -12,7 +12,6 @@
 
 #include <errno.h>
 #include <microhttpd.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 /* Leaves room for "topics/" and a file's name in a path. */

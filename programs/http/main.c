@@ -5,7 +5,7 @@
  */
 #include "lib/base/duration.h"
 #include "lib/io/bundle.h"
-#include "programs/client/address.h"
+#include "lib/net/address.h"
 #include "programs/client/liveness.h"
 #include "programs/client/program.h"
 #include "programs/client/reporter.h"
@@ -16,7 +16,6 @@
 
 #include <malloc.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -95,7 +94,7 @@ static void serve(struct server *s, struct http *http, const sigset_t *ends)
 static int run(struct http *http, const struct program_options *o, uint32_t idle_timeout_ms, int fd,
 	       const sigset_t *ends)
 {
-	char why[512], address[ADDRESS_TEXT_LEN];
+	char why[512], address[ADDRESS_TEXT_MAX];
 	struct server *s = server_start(http, o, idle_timeout_ms, fd, why, sizeof(why));
 	uint64_t one = 1;
 
@@ -103,7 +102,7 @@ static int run(struct http *http, const struct program_options *o, uint32_t idle
 		fprintf(stderr, "topicfs http: %s\n", why);
 		return 1;
 	}
-	address_format(&o->address, address);
+	address_print(&o->address, address);
 	fprintf(stderr, "topicfs http: ready: http%s://%s/\n", o->tls_cert ? "s" : "", address);
 	serve(s, http, ends);
 	/* Wake all waiting requests. If a call on the mount hangs, the alarm kills the process. */
@@ -152,7 +151,7 @@ int main(int argc, char **argv)
 	http.members = members_new(&http.mount);
 	http.liveness = liveness_new(&http.mount);
 	if (http.quit_fd < 0 || !http.appenders || !http.members || !http.liveness ||
-	    !reporter_start(GATEWAY_HTTP, address_get_port(&o.address), &http.mount)) {
+	    !reporter_start(GATEWAY_HTTP, address_port(&o.address), &http.mount)) {
 		fprintf(stderr, "topicfs http: out of memory\n");
 		return 1;
 	}

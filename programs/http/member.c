@@ -1,11 +1,13 @@
 #include "programs/http/member.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/limits.h"
 #include "lib/base/list.h"
-#include "programs/client/address.h"
+#include "lib/net/address.h"
 #include "programs/client/shares.h"
 #include "programs/client/text.h"
 #include "programs/http/committed.h"
+#include "programs/http/conns.h"
 #include "programs/http/feed.h"
 #include "programs/http/limits.h"
 #include "programs/http/message.h"
@@ -38,7 +40,7 @@ struct member {
 	bool is_busy;	  /* a request owns the member and the fields below */
 	bool is_resuming; /* it is busy without a request */
 	int64_t last_request_ms, session_ms;
-	char address[ADDRESS_TEXT_LEN]; /* of the request that has joined */
+	char address[ADDRESS_TEXT_MAX]; /* of the request that has joined */
 
 	struct feed join; /* closed if the member has not joined */
 	bool has_generation;
@@ -67,16 +69,13 @@ struct members {
 struct members *members_new(const struct mount *m)
 {
 	struct members *all = calloc(1, sizeof(*all));
-	pthread_condattr_t attr;
 
 	if (!all)
 		return NULL;
 	all->mount = m;
 	list_init(&all->all);
 	pthread_mutex_init(&all->lock, NULL);
-	pthread_condattr_init(&attr);
-	pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-	pthread_cond_init(&all->freed, &attr);
+	pthread_cond_init(&all->freed, NULL);
 	return all;
 }
 
@@ -160,7 +159,7 @@ static void resume_idle(struct members *all)
 
 void members_tick(struct members *all)
 {
-	int64_t now_ms = wait_now_ms();
+	int64_t now_ms = clock_read_ms(CLOCK_MONOTONIC);
 	struct list gone;
 
 	list_init(&gone);
@@ -222,14 +221,15 @@ static struct member *add(struct members *all, struct request *q, const char *gr
 static struct member *get(struct members *all, struct request *q, const char *group,
 			  const char *client, int64_t deadline_ms)
 {
-	struct timespec until = { deadline_ms / 1000, deadline_ms % 1000 * 1000000 };
+	struct timespec until = timespec_of_ms(deadline_ms);
 	struct member *m;
 	int r = 0;
 
 	pthread_mutex_lock(&all->lock);
 	while ((m = find(all, q, group, client)) && m->is_busy && !r)
 		r = m->is_resuming ? pthread_cond_wait(&all->freed, &all->lock)
-				   : pthread_cond_timedwait(&all->freed, &all->lock, &until);
+				   : pthread_cond_clockwait(&all->freed, &all->lock,
+							    CLOCK_MONOTONIC, &until);
 	if (m && m->is_busy) {
 		refuse(&q->refusal, EBUSY,
 		       "another request from this group member is in progress; give each client "
@@ -248,7 +248,7 @@ static void put(struct members *all, struct member *m)
 {
 	pthread_mutex_lock(&all->lock);
 	m->is_busy = false;
-	m->last_request_ms = wait_now_ms();
+	m->last_request_ms = clock_read_ms(CLOCK_MONOTONIC);
 	if (!m->join.file) {
 		list_remove(&m->link);
 		tally_subtract(&all->users, m->uid, 1);
@@ -280,15 +280,6 @@ static bool write_join(struct member *m, struct buf *text, struct refusal *r)
 		buf_printf(text, " address=%s", m->address);
 	buf_put_u8(text, '\n');
 	return mount_file_write(m->join.file, text->data, text->len, MOUNT_POS_CURRENT, r) >= 0;
-}
-
-static void set_address(struct member *m, const struct request *q)
-{
-	struct sockaddr_storage peer;
-	socklen_t len = sizeof(peer);
-
-	if (!getpeername(request_socket(q), (struct sockaddr *)&peer, &len))
-		address_print_host(&peer, m->address);
 }
 
 /* The broker sees only the gateway, so the gateway enforces the client's session timeout. The
@@ -462,19 +453,6 @@ static void take_numbers(struct scan *s, struct buf *out)
 	}
 }
 
-/* Advances to the value of the next field with this name, skipping other fields. */
-static bool find_named(struct scan *s, const char *wanted)
-{
-	struct scan_value name, value;
-
-	while (scan_member(s, &name)) {
-		if (scan_is(&name, wanted))
-			return true;
-		scan_value(s, &value);
-	}
-	return false;
-}
-
 /*
  * Applies a line from join. Its assignment contains only the subscribed topic:
  *
@@ -491,10 +469,10 @@ static bool take_generation(const struct mount *mount, struct member *m, const c
 	buf_init(&parts);
 	scan_init(&s, line, len);
 	scan_open(&s, '{');
-	while (find_named(&s, "assignment")) {
+	while (scan_find(&s, "assignment")) {
 		scan_open(&s, '[');
 		while (scan_element(&s) && scan_open(&s, '{'))
-			while (find_named(&s, "partitions"))
+			while (scan_find(&s, "partitions"))
 				take_numbers(&s, &parts);
 	}
 	good = scan_end(&s) && !buf_err(&parts);
@@ -580,19 +558,19 @@ static enum feed_got take_record(const struct mount *mount, struct member *m, st
 
 static enum wait_end wait_more(struct request *q, struct member *m, int64_t deadline_ms)
 {
-	int *fds = calloc(m->cnt + 1, sizeof(*fds));
+	struct feed *feeds = calloc(m->cnt + 1, sizeof(*feeds));
 	enum wait_end end;
 
-	if (!fds)
+	if (!feeds)
 		return WAIT_TIMEOUT;
-	fds[0] = mount_file_poll_fd(m->join.file);
+	feeds[0] = m->join;
 	for (unsigned i = 0; i < m->cnt; i++)
-		fds[i + 1] = mount_file_poll_fd(m->assignment[i].feed.file);
+		feeds[i + 1] = m->assignment[i].feed;
 	/* A client's first request waits for the assignment even with a timeout of 0. */
 	if (!m->has_generation)
-		deadline_ms = MAX(deadline_ms, wait_now_ms() + JOIN_MS);
-	end = wait_readable(fds, m->cnt + 1, request_socket(q), q->http->quit_fd, deadline_ms);
-	free(fds);
+		deadline_ms = MAX(deadline_ms, clock_read_ms(CLOCK_MONOTONIC) + JOIN_MS);
+	end = feeds_wait(feeds, m->cnt + 1, request_socket(q), q->http->quit_fd, deadline_ms);
+	free(feeds);
 	return end;
 }
 
@@ -717,14 +695,13 @@ bool member_take(struct request *q, const char *group, const char *client, uint6
 	m->is_decoded = q->is_decoded;
 	was_joined = m->join.file;
 	if (!was_joined)
-		set_address(m, q);
+		snprintf(m->address, sizeof(m->address), "%s", q->conn ? q->conn->peer : "");
 	/* A restart must not reopen partitions that were deleted with their topic. */
 	good = !q->refusal.status && (was_joined || join(all->mount, m, &q->refusal)) &&
 	       (!restarts || take_generations(all->mount, m, &q->refusal)) &&
 	       take_records(q, m, max, deadline_ms, out);
-	for (unsigned i = 0;
-	     !good && i < RESUMES_MAX && m->join.file &&
-	     (q->refusal.err == ENOTCONN || q->refusal.err == ECONNABORTED) && resume(m);
+	for (unsigned i = 0; !good && i < RESUMES_MAX && m->join.file &&
+			     feed_is_disconnected(&q->refusal) && resume(m);
 	     i++) {
 		buf_reset(out);
 		q->refusal = (struct refusal){ 0 };

@@ -26,10 +26,10 @@ bool members_are_in(struct members *all, const char *group);
 void members_tick(struct members *all);
 
 /* Appends the client's next records from the topic q->name, as an object with "messages" and
- * "next_offsets". Waits for the first record until deadline_ms (see wait_now_ms()). Returns false
- * with the error in q->refusal. sequence is the client's request counter, or 0. If it shows that a
- * response may have been lost, the member restarts at the committed offsets. Without it, a request
- * fails once with ESTALE if earlier records are uncommitted, and the next one restarts. */
+ * "next_offsets". Waits for the first record until deadline_ms on the monotonic clock. Returns
+ * false with the error in q->refusal. sequence is the client's request counter, or 0. If it shows
+ * that a response may have been lost, the member restarts at the committed offsets. Without it, a
+ * request fails once with ESTALE if earlier records are uncommitted, and the next one restarts. */
 bool member_take(struct request *q, const char *group, const char *client, uint64_t sequence,
 		 uint64_t max, int64_t deadline_ms, struct buf *out);
 

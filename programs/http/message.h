@@ -47,7 +47,7 @@ struct place {
 	int64_t offset, timestamp_ms;
 };
 
-/* Parses the acknowledgement of a write. Returns false if the line is malformed. */
+/* Parses the acknowledgement of a write, or a record. Returns false if the line is malformed. */
 bool place_parse(const char *line, size_t len, struct place *ret);
 /* Appends a time as an RFC 3339 string. */
 void message_put_time(struct buf *out, int64_t timestamp_ms);
@@ -55,5 +55,8 @@ void message_put_time(struct buf *out, int64_t timestamp_ms);
  * and appends it. Returns false if the line is malformed. */
 bool message_put_given(const char *line, size_t len, bool is_decoded, struct buf *out,
 		       struct place *ret);
+
+/* Appends the error as a problem+json object. */
+void message_put_problem(const struct refusal *r, struct buf *out);
 
 #endif

@@ -76,14 +76,12 @@ bool call_reassign(struct request *q, struct answer *a)
 
 static bool is_unfinished(const struct buf *state)
 {
-	struct scan_value name, value;
+	struct scan_value value;
 	struct scan s;
 
 	scan_init(&s, state->data, state->len);
-	for (scan_open(&s, '{'); scan_member(&s, &name) && scan_value(&s, &value);)
-		if (scan_is(&name, "state"))
-			return !scan_is(&value, "none");
-	return false;
+	return scan_open(&s, '{') && scan_find(&s, "state") && scan_value(&s, &value) &&
+	       !scan_is(&value, "none");
 }
 
 bool call_transaction_list(struct request *q, struct answer *a)

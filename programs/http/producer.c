@@ -7,12 +7,12 @@
  * The gateway keeps no state. After any failure, the client gets the size again or resends the same
  * request. The header comes from resumable uploads (tus and the IETF draft).
  */
+#include "lib/base/word_parse.h"
 #include "programs/http/calls.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #define FILE_OF_PRODUCER "topics/%s/producers/%s"
 
@@ -75,14 +75,12 @@ bool call_producer_write(struct request *q, struct answer *a)
 {
 	const char *text = request_header(q, "Upload-Offset");
 	uint64_t pos, size;
-	char *end;
 	bool good, syncs = false;
 	struct mount_file *f;
 
 	if (!request_flag(q, "sync", &syncs))
 		return false;
-	pos = text ? strtoull(text, &end, 10) : 0;
-	if (!text || *text < '0' || *text > '9' || *end)
+	if (word_parse_uint(word_of(text), UINT64_MAX, &pos))
 		return refuse_http(&q->refusal, 400,
 				   "the header `Upload-Offset: N` is required; N is the byte "
 				   "position of the body in this producer's stream");

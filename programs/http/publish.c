@@ -7,6 +7,7 @@
  * partition by partition, in writes that are as large as possible. A request with an
  * expected offset is always one write in the json format.
  */
+#include "lib/base/sort.h"
 #include "programs/http/append.h"
 #include "programs/http/calls.h"
 #include "programs/http/key.h"
@@ -247,13 +248,6 @@ static bool send_batch(struct records *rs, const uint8_t *lines, size_t len, uin
 	return false;
 }
 
-static int by_value(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return x < y ? -1 : x > y;
-}
-
 /* Writes the records in several batches. Each entry of order is partition << 32 | record index. */
 static bool send_pieces(struct records *rs, const uint64_t *order, struct buf *lines,
 			uint32_t *parts, struct place *places)
@@ -299,7 +293,7 @@ static bool send_large(struct records *rs)
 	for (uint32_t i = 0; good && i < rs->cnt; i++)
 		order[i] = (rs->is_json ? (uint64_t)AT(rs->parts, uint32_t)[i] << 32 : 0) | i;
 	if (good && rs->is_json)
-		qsort(order, rs->cnt, sizeof(*order), by_value);
+		qsort(order, rs->cnt, sizeof(*order), order_u64);
 	good = good ? send_pieces(rs, order, &lines, parts, places)
 		    : refuse(&rs->q->refusal, ENOMEM, "not enough memory for the messages");
 	buf_fini(&lines);

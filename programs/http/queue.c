@@ -2,13 +2,12 @@
  * Receiving and acknowledging the records of a queue. The gateway keeps no state: a lease belongs
  * to its token, so the acknowledgment may go to any gateway.
  */
+#include "lib/base/clock.h"
 #include "lib/base/duration.h"
 #include "programs/http/calls.h"
 #include "programs/http/feed.h"
 #include "programs/http/limits.h"
 #include "programs/http/message.h"
-
-#include "lib/base/name.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -70,26 +69,6 @@ static void put_duration(struct scan *s, const struct scan_value *v, const char 
 		scan_fail(s, "durations must be non-negative integers, or strings such as \"10m\"");
 }
 
-/* Reads an object whose fields have these names. A missing field has the type SCAN_NULL. */
-static bool take_fields(struct scan *s, const char *const *names, size_t cnt,
-			const char *when_unknown, struct scan_value *ret)
-{
-	struct scan_value name, value;
-
-	memset(ret, 0, cnt * sizeof(*ret));
-	scan_open(s, '{');
-	while (scan_member(s, &name) && scan_value(s, &value)) {
-		size_t i = 0;
-
-		while (i < cnt && !scan_is(&name, names[i]))
-			i++;
-		if (i == cnt)
-			return scan_fail(s, when_unknown);
-		ret[i] = value;
-	}
-	return !s->why;
-}
-
 /* ---- Receiving ---- */
 
 /* Converts the request to the options of the file `receive`. */
@@ -102,7 +81,7 @@ static bool parse_receive(struct request *q, struct buf *options, uint64_t *ret_
 	struct scan s;
 
 	scan_init(&s, q->body.data, q->body.len);
-	take_fields(&s, names, CNT,
+	scan_fields(&s, names, CNT,
 		    "unknown field; expected topic, max_messages, timeout or lease_ms", v);
 	if (v[TOPIC].type == SCAN_NULL)
 		scan_fail(&s, "topic is required");
@@ -184,7 +163,8 @@ bool call_queue_receive(struct request *q, struct answer *a)
 	struct buf options = { 0 };
 	bool good = request_flag(q, "decode", &q->is_decoded) &&
 		    parse_receive(q, &options, &timeout_ms) &&
-		    receive(q, &options, wait_now_ms() + (int64_t)timeout_ms, &a->body);
+		    receive(q, &options, clock_read_ms(CLOCK_MONOTONIC) + (int64_t)timeout_ms,
+			    &a->body);
 
 	buf_fini(&options);
 	return good;
@@ -200,7 +180,7 @@ static bool take_ack(struct scan *s, struct buf *out)
 						"lease",  "delay_ms", "reason" };
 	struct scan_value v[CNT];
 
-	if (!take_fields(s, names, CNT,
+	if (!scan_fields(s, names, CNT,
 			 "unknown field; expected action, topic, partition, offset, lease, "
 			 "delay_ms or reason",
 			 v))

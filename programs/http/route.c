@@ -1,9 +1,7 @@
 #include "programs/http/route.h"
 
-#include "lib/base/name.h"
 #include "programs/http/calls.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 #define API "/api/v1/"

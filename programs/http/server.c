@@ -1,6 +1,7 @@
 #include "programs/http/server.h"
 
 #include "lib/base/hex.h"
+#include "lib/base/word_parse.h"
 #include "programs/client/reporter.h"
 #include "programs/http/admission.h"
 #include "programs/http/asset.h"
@@ -10,6 +11,7 @@
 #include "programs/http/follow.h"
 #include "programs/http/guard.h"
 #include "programs/http/limits.h"
+#include "programs/http/message.h"
 #include "programs/http/route.h"
 #include "programs/http/upgrade.h"
 #include "programs/security/certificate.h"
@@ -108,14 +110,9 @@ bool request_number(struct request *q, const char *name, uint64_t min, uint64_t 
 		    uint64_t *ret)
 {
 	const char *text = request_arg(q, name);
-	char *end;
 
 	*ret = def;
-	if (!text)
-		return true;
-	errno = 0;
-	*ret = strtoull(text, &end, 10);
-	if (*text >= '0' && *text <= '9' && !*end && !errno && *ret >= min && *ret <= max)
+	if (!text || (!word_parse_uint(word_of(text), max, ret) && *ret >= min))
 		return true;
 	return refuse_http(&q->refusal, 400,
 			   "%s must be an integer from %llu to %llu, not \"%.50s\"", name,
@@ -131,14 +128,7 @@ bool request_flag(struct request *q, const char *name, bool *ret)
 	       refuse_http(&q->refusal, 400, "%s must be true or false, not \"%.50s\"", name, text);
 }
 
-/* ---- Responses ---- */
-
-static void add_header(struct MHD_Response *r, const char *name, const char *value)
-{
-	/* This fails only if memory runs out. The response is then sent without the header. */
-	if (MHD_add_response_header(r, name, value) != MHD_YES)
-		return;
-}
+/* ---- Responses. If memory runs out while a header is added, they are sent without it. ---- */
 
 static enum MHD_Result queue(struct exchange *x, unsigned status, struct MHD_Response *response)
 {
@@ -146,11 +136,11 @@ static enum MHD_Result queue(struct exchange *x, unsigned status, struct MHD_Res
 
 	if (!response)
 		return MHD_NO;
-	add_header(response, "X-Content-Type-Options", "nosniff");
+	MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
 	if (x->is_over)
-		add_header(response, "Connection", "close");
+		MHD_add_response_header(response, "Connection", "close");
 	if (*x->q.upload_offset)
-		add_header(response, "Upload-Offset", x->q.upload_offset);
+		MHD_add_response_header(response, "Upload-Offset", x->q.upload_offset);
 	result = MHD_queue_response(x->q.connection, status, response);
 	MHD_destroy_response(response);
 	return result;
@@ -164,24 +154,24 @@ static enum MHD_Result send_error(struct exchange *x)
 	struct buf body;
 
 	buf_init(&body);
-	refusal_put(r, &body);
+	message_put_problem(r, &body);
 	response = MHD_create_response_from_buffer(body.len, body.data, MHD_RESPMEM_MUST_FREE);
 	if (!response)
 		return MHD_NO;
-	add_header(response, "Content-Type", "application/problem+json");
+	MHD_add_response_header(response, "Content-Type", "application/problem+json");
 	if (r->status == 401)
-		add_header(response, "WWW-Authenticate", "Bearer");
+		MHD_add_response_header(response, "WWW-Authenticate", "Bearer");
 	if (r->status == 405)
-		add_header(response, "Allow", x->allow);
+		MHD_add_response_header(response, "Allow", x->allow);
 	if (r->status == 426) {
-		add_header(response, "Upgrade", "websocket");
-		add_header(response, "Sec-WebSocket-Version", UPGRADE_VERSION);
+		MHD_add_response_header(response, "Upgrade", "websocket");
+		MHD_add_response_header(response, "Sec-WebSocket-Version", UPGRADE_VERSION);
 	}
 	if (x->is_bad_encoding)
-		add_header(response, "Accept-Encoding", ENCODINGS);
+		MHD_add_response_header(response, "Accept-Encoding", ENCODINGS);
 	if (refusal_retry_s(r)) {
 		snprintf(seconds, sizeof(seconds), "%u", refusal_retry_s(r));
-		add_header(response, "Retry-After", seconds);
+		MHD_add_response_header(response, "Retry-After", seconds);
 	}
 	return queue(x, r->status, response);
 }
@@ -196,7 +186,7 @@ static void send_error_early(const struct server *s, struct exchange *x)
 
 	if (s->has_tls || !request_header(&x->q, "Transfer-Encoding"))
 		return;
-	refusal_put(&x->q.refusal, &body);
+	message_put_problem(&x->q.refusal, &body);
 	buf_printf(&text,
 		   "HTTP/1.1 413 Content Too Large\r\nConnection: close\r\n"
 		   "Content-Type: application/problem+json\r\n"
@@ -219,13 +209,14 @@ static enum MHD_Result send_asset(struct exchange *x)
 
 	if (!response)
 		return MHD_NO;
-	add_header(response, "Content-Type", a->type);
-	add_header(response, "Cache-Control", "no-cache");
-	add_header(response, "Referrer-Policy", "no-referrer");
-	add_header(response, "Content-Security-Policy",
-		   "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
-		   "img-src 'self' data:; base-uri 'none'; form-action 'none'; "
-		   "frame-ancestors 'none'");
+	MHD_add_response_header(response, "Content-Type", a->type);
+	MHD_add_response_header(response, "Cache-Control", "no-cache");
+	MHD_add_response_header(response, "Referrer-Policy", "no-referrer");
+	MHD_add_response_header(
+		response, "Content-Security-Policy",
+		"default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
+		"img-src 'self' data:; base-uri 'none'; form-action 'none'; "
+		"frame-ancestors 'none'");
 	return queue(x, 200, response);
 }
 
@@ -257,8 +248,9 @@ static enum MHD_Result send_response(struct exchange *x, struct answer *a)
 	if (!response)
 		return MHD_NO;
 	if (a->status != 204)
-		add_header(response, "Content-Type", a->type ? a->type : "application/json");
-	add_header(response, "Cache-Control", "no-store");
+		MHD_add_response_header(response, "Content-Type",
+					a->type ? a->type : "application/json");
+	MHD_add_response_header(response, "Cache-Control", "no-store");
 	return queue(x, a->status ? a->status : 200, response);
 }
 
@@ -552,7 +544,7 @@ static struct MHD_Daemon *start_daemon(struct server *s, const struct program_op
 {
 	unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION |
 			 MHD_USE_POLL | MHD_USE_ERROR_LOG | (o->tls_cert ? MHD_USE_TLS : 0) |
-			 (o->address.ss_family == AF_INET6 ? MHD_USE_IPv6 : 0);
+			 (o->address.any.sa_family == AF_INET6 ? MHD_USE_IPv6 : 0);
 	struct MHD_OptionItem tls[] = {
 		{ MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, (void *)certificate_retrieve },
 		{ MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)("NORMAL:" PROGRAM_TLS_VERSIONS) },

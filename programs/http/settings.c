@@ -1,9 +1,12 @@
 /* The help texts and valid values of topic and link settings, from the broker's own tables. */
+#include "programs/client/text.h"
 #include "programs/http/calls.h"
 
 #include "lib/record/json_text.h"
 #include "programs/mirror/core/link_settings.h"
 #include "raft/metadata/topic_config.h"
+
+#include <errno.h>
 
 static void put_setting(const struct setting *s, struct buf *out)
 {
@@ -43,4 +46,24 @@ bool call_setting_list(struct request *q, struct answer *a)
 bool call_link_setting_list(struct request *q, struct answer *a)
 {
 	return put_table(link_setting_table, LINK_SETTING_CNT, &a->body);
+}
+
+bool settings_parse_change(struct request *q, struct buf *config)
+{
+	struct scan_value member;
+	struct scan s;
+
+	scan_init(&s, q->body.data, q->body.len);
+	scan_open(&s, '{');
+	while (scan_member(&s, &member))
+		if (scan_is(&member, "config"))
+			text_take_settings(&s, config);
+		else
+			scan_fail(&s, "unknown field; expected config");
+	if (!scan_end(&s))
+		return refuse_http(&q->refusal, 400, "invalid request body: %s", s.why);
+	if (buf_err(config))
+		return refuse(&q->refusal, ENOMEM, "not enough memory for the settings");
+	return config->len ||
+	       refuse_http(&q->refusal, 400, "the request body contains no settings");
 }

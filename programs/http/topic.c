@@ -4,12 +4,10 @@
 #include "programs/http/calls.h"
 
 #include "lib/base/name.h"
-#include "lib/record/json_text.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* A topic's instance is the inode number of its directory, which is a hash of the topic ID. */
 #define INSTANCE_DIGITS 16
@@ -51,14 +49,10 @@ bool topic_read_instance(struct request *q, uint64_t *ret)
 {
 	struct buf status = { 0 };
 	char text[INSTANCE_DIGITS + 1] = "";
-	struct word line, value;
-	size_t pos = 0;
 	bool good = mount_read(&q->http->mount, &status, &q->refusal, "topics/%s/status", q->name);
+	struct word value = text_status_value(text_first_line(&status), "topic_instance");
 
-	if (good && text_line(&status, &pos, &line)) {
-		value = text_status_value(line, "topic_instance");
-		snprintf(text, sizeof(text), "%.*s", (int)value.len, value.text);
-	}
+	snprintf(text, sizeof(text), "%.*s", (int)value.len, value.text);
 	*ret = strtoull(text, NULL, 16);
 	buf_fini(&status);
 	return good;
@@ -66,11 +60,11 @@ bool topic_read_instance(struct request *q, uint64_t *ret)
 
 bool topic_is_instance(struct request *q, uint64_t instance)
 {
-	struct mount_attr attr;
+	uint64_t current;
 
-	if (!mount_stat(&q->http->mount, &attr, &q->refusal, "topics/%s", q->name))
+	if (!mount_topic_instance(&q->http->mount, q->name, &current, &q->refusal))
 		return false;
-	return attr.inode == instance ||
+	return current == instance ||
 	       refuse(&q->refusal, ESTALE,
 		      "topic \"%s\" has another topic_instance, so it was deleted and created "
 		      "again; read the new topic from its start",
@@ -91,7 +85,7 @@ bool topic_check_instance(struct request *q)
 	return topic_is_instance(q, strtoull(text, NULL, 16));
 }
 
-static bool put_topic(struct request *q, const char *name, bool with_config, struct buf *out)
+static bool put_topic(struct request *q, const char *name, struct buf *out)
 {
 	const struct mount *m = &q->http->mount;
 	struct buf config, status;
@@ -112,10 +106,8 @@ static bool put_topic(struct request *q, const char *name, bool with_config, str
 			(unsigned long long)word_uint(text_setting(&config, "replication.factor")));
 		text_put_lines(&status, out);
 		put_link(link_of(&status), out);
-		if (with_config) {
-			buf_put_str(out, ",\"config\":");
-			text_put_settings(&config, out);
-		}
+		buf_put_str(out, ",\"config\":");
+		text_put_settings(&config, out);
 		buf_printf(out, ",\"topic_instance\":\"%0*llx\"}\n", INSTANCE_DIGITS,
 			   (unsigned long long)attr.inode);
 	}
@@ -126,7 +118,7 @@ static bool put_topic(struct request *q, const char *name, bool with_config, str
 
 bool call_topic_get(struct request *q, struct answer *a)
 {
-	return put_topic(q, q->name, true, &a->body);
+	return put_topic(q, q->name, &a->body);
 }
 
 static bool is_internal(struct word line, const char *name)
@@ -225,18 +217,6 @@ static void take_number(struct scan *s, const char *setting, struct buf *out)
 		scan_fail(s, "num_partitions and replication_factor must be positive integers");
 }
 
-static void take_name(struct scan *s, struct buf *out)
-{
-	struct scan_value value;
-
-	if (!scan_value(s, &value))
-		return;
-	if (value.type == SCAN_STRING)
-		scan_decode(&value, out);
-	else
-		scan_fail(s, "name must be a string");
-}
-
 static bool parse_request(struct request *q, struct topic_request *w, bool with_name)
 {
 	struct scan_value name;
@@ -252,7 +232,7 @@ static bool parse_request(struct request *q, struct topic_request *w, bool with_
 		else if (scan_is(&name, "replication_factor"))
 			take_number(&s, "replication.factor", &w->config);
 		else if (with_name && scan_is(&name, "name"))
-			take_name(&s, &w->name);
+			scan_text(&s, "name must be a string", &w->name);
 		else
 			return refuse_http(&q->refusal, 400,
 					   "unknown field \"%.*s\"; expected one of "
@@ -295,8 +275,6 @@ static bool create_topic(struct request *q, const char *name, const struct buf *
 					   "PATCH after the topic is created");
 	}
 	buf_put_u8(&line, '\n');
-	if (good && buf_err(&line))
-		good = refuse(&q->refusal, ENOMEM, "not enough memory for the settings");
 	good = good && mount_write(&q->http->mount, &line, &q->refusal, "cluster/control");
 	buf_fini(&line);
 	return good;
@@ -315,7 +293,7 @@ bool call_topic_make(struct request *q, struct answer *a)
 			      "'_' or '-'",
 			      name, TOPIC_NAME_MAX);
 	good = good && create_topic(q, name, &w.config) &&
-	       (put_topic(q, name, true, &a->body) || refusal_set_done(&q->refusal));
+	       (put_topic(q, name, &a->body) || refusal_set_done(&q->refusal));
 	a->status = 201;
 	topic_request_fini(&w);
 	return good;
@@ -332,7 +310,7 @@ bool call_topic_change(struct request *q, struct answer *a)
 	       mount_write(&q->http->mount, &w.config, &q->refusal, "topics/%s/config", q->name);
 	if (good)
 		appenders_forget(q->http->appenders, q->name);
-	good = good && (put_topic(q, q->name, true, &a->body) || refusal_set_done(&q->refusal));
+	good = good && (put_topic(q, q->name, &a->body) || refusal_set_done(&q->refusal));
 	topic_request_fini(&w);
 	return good;
 }

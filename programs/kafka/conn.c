@@ -1,6 +1,6 @@
 #include "programs/kafka/conn.h"
 
-#include "programs/client/address.h"
+#include "lib/net/address.h"
 #include "programs/client/user.h"
 #include "programs/kafka/account.h"
 #include "programs/kafka/limits.h"
@@ -44,7 +44,7 @@ struct conn {
 	bool is_output_over; /* a write has failed; responses are dropped */
 	bool must_close, is_closed;
 	bool is_resting;				    /* see conns.h */
-	char peer[ADDRESS_TEXT_LEN], own[ADDRESS_TEXT_LEN]; /* remote and local address */
+	char peer[ADDRESS_TEXT_MAX], own[ADDRESS_TEXT_MAX]; /* remote and local address */
 };
 
 static void step(struct conn *c);
@@ -661,11 +661,10 @@ static void on_start(struct job *job)
 static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 {
 	const struct advertised *to = &l->advertised;
-	struct sockaddr_storage own;
-	socklen_t len = sizeof(own);
+	struct address own;
 	const int one = 1;
 
-	if (!getsockname(fd, (struct sockaddr *)&own, &len))
+	if (!address_of(fd, &own))
 		address_print_host(&own, c->own);
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	budget_limit_socket(c->all->kafka->budget, fd);
@@ -676,7 +675,7 @@ static void conn_init(struct conn *c, const struct gateway_listener *l, int fd)
 		.listener = l->name,
 		.entrance = c->all->kafka->entrances[l - c->all->kafka->listeners.v],
 		.host = *to->host ? to->host : c->own,
-		.port = *to->host ? to->port : (int32_t)address_get_port(&l->address)
+		.port = *to->host ? to->port : (int32_t)address_port(&l->address)
 	};
 	c->watch = (struct watch){ .fd = fd, .on_event = on_event };
 	c->idle.on_due = on_idle;

@@ -5,7 +5,7 @@
  * connections and share sessions outlast the broker process.
  */
 #include "lib/io/bundle.h"
-#include "programs/client/address.h"
+#include "lib/net/address.h"
 #include "programs/client/program.h"
 #include "programs/kafka/limits.h"
 #include "programs/kafka/nodes.h"
@@ -100,20 +100,20 @@ static void name_place(struct kafka *k)
 	if (k->is_placed)
 		return;
 	gethostname(host, sizeof(host) - 1);
-	snprintf(k->place, sizeof(k->place), "%s:%u", host, address_get_port(&first->address));
+	snprintf(k->place, sizeof(k->place), "%s:%u", host, address_port(&first->address));
 }
 
 /* The ready line comes last, and has the address of the first listener. */
 static void print_ready(const struct listeners *all)
 {
-	char address[ADDRESS_TEXT_LEN];
+	char address[ADDRESS_TEXT_MAX];
 
 	for (const struct gateway_listener *l = all->v; l < all->v + all->cnt; l++) {
-		address_format(&l->address, address);
+		address_print(&l->address, address);
 		if (*l->name)
 			fprintf(stderr, "topicfs kafka: listener %s: %s\n", l->name, address);
 	}
-	address_format(&all->v->address, address);
+	address_print(&all->v->address, address);
 	fprintf(stderr, "topicfs kafka: ready: %s\n", address);
 }
 
@@ -152,7 +152,7 @@ static int run(struct kafka *k, const struct program_options *o)
 	nodes_tell(k, false);
 	reporter_subscribe(nodes_on_status, k);
 	if (pthread_create(&maintainer, NULL, maintain, &m) ||
-	    !reporter_start(GATEWAY_KAFKA, address_get_port(&k->listeners.v->address), &k->mount)) {
+	    !reporter_start(GATEWAY_KAFKA, address_port(&k->listeners.v->address), &k->mount)) {
 		fprintf(stderr, "topicfs kafka: out of memory\n");
 		return 1;
 	}

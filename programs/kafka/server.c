@@ -1,6 +1,6 @@
 #include "programs/kafka/server.h"
 
-#include "programs/client/address.h"
+#include "lib/net/address.h"
 #include "programs/client/cgroup.h"
 #include "programs/client/local_peer.h"
 #include "programs/kafka/conn.h"
@@ -46,10 +46,9 @@ static void watch_broker(struct server *s)
 /* Accepts one connection. Returns false if a resource has run out. */
 static bool accept_one(struct server *s, const struct gateway_listener *l)
 {
-	struct sockaddr_storage from = { 0 };
-	socklen_t len = sizeof(from);
-	int fd = accept4(l->fd, (struct sockaddr *)&from, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
-	char peer[ADDRESS_TEXT_LEN], stranger[SENTENCE_MAX];
+	struct address from = { .len = sizeof(from.v6) };
+	int fd = accept4(l->fd, &from.any, &from.len, SOCK_CLOEXEC | SOCK_NONBLOCK);
+	char peer[ADDRESS_TEXT_MAX], stranger[SENTENCE_MAX];
 	const char *why;
 
 	if (fd < 0)

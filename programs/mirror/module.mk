@@ -21,6 +21,6 @@ programs/mirror/source_CHECKS := mirror_copy mirror_client_mock mirrors mirror_s
 FOLDERS += programs/mirror/server
 programs/mirror/server_SRC := channel.c expiry.c secret.c secure.c web.c
 programs/mirror/server_USES := programs/mirror/core programs/mirror/source/source.h \
-	lib/net/resolver.h lib/record/json_tree.h lib/net/cert_file.h lib/io/bundle.h
+	lib/net lib/record/json_tree.h lib/io/bundle.h lib/io/transfer.h
 programs/mirror/server_LIBS := -lcurl -lssl -lcrypto -lpthread
 programs/mirror/server_CHECKS := mirror_copy mirror_client_*

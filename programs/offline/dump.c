@@ -23,8 +23,10 @@
 #include "store/texts.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Lines are handed to stdio in pieces of about so many bytes. */
 #define OUT_LEN (64U * 1024U)
@@ -517,7 +519,7 @@ static int on_snapshot(void *ctx, const char *name)
 		return 0;
 	snprintf(path, sizeof(path), METALOG_TOPIC "-0/%.80s", name);
 	buf_init(&file);
-	r = offline_read(s->disk, path, SIZE_MAX / 2, &file);
+	r = disk_read_file(s->disk, path, SIZE_MAX / 2, &file);
 	if (!r)
 		r = metadata_decode(file.data, file.len, &md);
 	buf_fini(&file);
@@ -685,16 +687,12 @@ static bool is_in_use(const char *partition_dir)
 {
 	const struct io_disk_config config = { .refuse_io_uring = true, .threads = 1 };
 	struct disk *disk;
-	char *path = NULL;
+	char path[PATH_MAX + sizeof("/..")];
 	bool in_use = false;
 	int fd;
-	struct buf b;
 
-	buf_init(&b);
-	buf_printf(&b, "%s/..", partition_dir);
-	buf_put_u8(&b, 0);
-	path = (char *)b.data;
-	if (!buf_err(&b) && !io_disk_open(path, &config, &disk)) {
+	snprintf(path, sizeof(path), "%s/..", partition_dir);
+	if (!io_disk_open(path, &config, &disk)) {
 		if (!disk_open(disk, "journal", DISK_RDONLY, &fd)) {
 			in_use = disk_lock(disk, fd) == -EWOULDBLOCK;
 			if (disk_close(disk, fd))
@@ -702,23 +700,14 @@ static bool is_in_use(const char *partition_dir)
 		}
 		io_disk_free(disk);
 	}
-	buf_fini(&b);
 	return in_use;
-}
-
-/* The last name of a path that was resolved. */
-static const char *last_name(const char *path)
-{
-	const char *slash = strrchr(path, '/');
-
-	return slash ? slash + 1 : path;
 }
 
 static int dump_file(struct dump *d, const char *path, int *ret_status)
 {
 	const struct io_disk_config config = { .refuse_io_uring = true, .threads = 1 };
 	char *full = realpath(path, NULL), topic[TOPIC_NAME_MAX + 1];
-	const char *name = full ? last_name(full) : "";
+	const char *name = full ? basename(full) : "";
 	struct source s = { .topic = topic };
 	uint32_t partition;
 	int64_t base;
@@ -738,8 +727,8 @@ static int dump_file(struct dump *d, const char *path, int *ret_status)
 		return 0;
 	}
 	/* A file that was copied elsewhere has no topic but what its directory is called. */
-	if (!texts_get_dir(last_name(full), topic, &partition)) {
-		snprintf(topic, sizeof(topic), "%.*s", TOPIC_NAME_MAX, last_name(full));
+	if (!texts_get_dir(basename(full), topic, &partition)) {
+		snprintf(topic, sizeof(topic), "%.*s", TOPIC_NAME_MAX, basename(full));
 		partition = 0;
 	}
 	s.partition = partition;
@@ -761,8 +750,6 @@ int cmd_dump(const char *path)
 	struct dump d = { 0 };
 	int status = 0, r;
 
-	buf_init(&d.out);
-	buf_init(&d.values);
 	log_set_level(LOG_NONE);
 	if (len > 5 && !strcmp(path + len - 5, ".meta"))
 		r = dump_file(&d, path, &status);

@@ -1,15 +1,16 @@
 #include "programs/offline/offline.h"
 
+#include "lib/base/array.h"
+#include "lib/base/clock.h"
 #include "lib/base/log.h"
+#include "lib/base/sort.h"
 #include "lib/io/disk.h"
 #include "store/disk/overlay.h"
 #include "store/texts.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 /* What stands in for a damaged meta.properties, so that the rest can be looked at. */
 static const char NO_PROPERTIES[] = "version=1\ncluster.id=AAAAAAAAAAAAAAAAAAAAAA\n"
@@ -22,39 +23,6 @@ static const struct plog_config plog_config = {
 	.retention_bytes = -1,
 	.index_interval_bytes = INDEX_INTERVAL_BYTES,
 };
-
-static int64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
-
-int offline_read(struct disk *d, const char *path, size_t max, struct buf *b)
-{
-	struct disk_stat st = { 0 };
-	int fd, close_err, r;
-
-	buf_reset(b);
-	r = disk_open(d, path, DISK_RDONLY, &fd);
-	if (r)
-		return r;
-	r = disk_fstat(d, fd, &st);
-	if (!r && (st.is_dir || st.size > max))
-		r = -EFBIG;
-	if (!r)
-		r = buf_reserve(b, (size_t)st.size + 1);
-	if (!r)
-		r = disk_read_full(d, fd, b->data, (size_t)st.size, 0);
-	if (!r) {
-		b->len = (size_t)st.size;
-		b->data[b->len] = '\0';
-	}
-	close_err = disk_close(d, fd);
-	r = r == -EBADMSG ? -EIO : r;
-	return r ? r : close_err;
-}
 
 /* The lock is the one that brokers take: flock on the journal, whose name must still be this
  * file's. */
@@ -116,14 +84,17 @@ static int recover(struct offline *o)
 	int r = disk_stat(o->lower, "meta.properties", &st);
 
 	if (!r)
-		r = store_open(o->disk, &config, now_ms(), &o->store, &o->report);
+		r = store_open(o->disk, &config, clock_read_ms(CLOCK_REALTIME), &o->store,
+			       &o->report);
 	if (r != -EBADMSG && r != -ENOENT)
 		return r;
 	o->bad_properties = true;
 	snprintf(o->bad_sentence, sizeof(o->bad_sentence), "%s",
 		 r == -ENOENT ? "the file is missing" : o->report.sentence);
 	r = put_properties(o);
-	return r ? r : store_open(o->disk, &config, now_ms(), &o->store, &o->report);
+	return r ? r
+		 : store_open(o->disk, &config, clock_read_ms(CLOCK_REALTIME), &o->store,
+			      &o->report);
 }
 
 /* Which of the directory's own names is no file's: the first, NULL where there is none. */
@@ -205,15 +176,8 @@ static int on_dir(void *ctx, const char *name)
 	if (!texts_get_dir(name, d.topic, &d.partition))
 		return 0;
 	snprintf(d.name, sizeof(d.name), "%s", name);
-	if (l->cnt == l->cap) {
-		size_t cap = l->cap ? l->cap * 2 : 16;
-		struct offline_dir *v = realloc(l->v, cap * sizeof(*v));
-
-		if (!v)
-			return -ENOMEM;
-		l->v = v;
-		l->cap = cap;
-	}
+	if (ARRAY_RESERVE(l->v, l->cnt, l->cap, 16))
+		return -ENOMEM;
 	l->v[l->cnt++] = d;
 	return 0;
 }
@@ -255,7 +219,7 @@ static int find_id(struct offline *o, struct offline_dir *d)
 	}
 	free(bases);
 	snprintf(path, sizeof(path), "%s/partition.metadata", d->name);
-	if (!d->has_id && !offline_read(o->lower, path, 4096, &b))
+	if (!d->has_id && !disk_read_file(o->lower, path, 4096, &b))
 		d->has_id = !texts_get_partition((const char *)b.data, b.len, d->topic_id);
 	buf_fini(&b);
 	return r;
@@ -317,24 +281,10 @@ static int on_base(void *ctx, const char *name)
 	    (strcmp(name + 20, ".meta") != 0 && strcmp(name + 20, ".data") != 0 &&
 	     strcmp(name + 20, ".data.zst") != 0))
 		return 0;
-	if (l->cnt == l->cap) {
-		size_t cap = l->cap ? l->cap * 2 : 64;
-		int64_t *v = realloc(l->v, cap * sizeof(*v));
-
-		if (!v)
-			return -ENOMEM;
-		l->v = v;
-		l->cap = cap;
-	}
+	if (ARRAY_RESERVE(l->v, l->cnt, l->cap, 64))
+		return -ENOMEM;
 	l->v[l->cnt++] = base;
 	return 0;
-}
-
-static int base_cmp(const void *a, const void *b)
-{
-	int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-
-	return (x > y) - (x < y);
 }
 
 int offline_bases(struct disk *d, const char *dir, int64_t **ret, size_t *ret_cnt)
@@ -348,7 +298,7 @@ int offline_bases(struct disk *d, const char *dir, int64_t **ret, size_t *ret_cn
 		return r;
 	}
 	if (l.cnt)
-		qsort(l.v, l.cnt, sizeof(*l.v), base_cmp);
+		qsort(l.v, l.cnt, sizeof(*l.v), order_i64);
 	for (size_t i = 0; i < l.cnt; i++)
 		if (!to || l.v[to - 1] != l.v[i])
 			l.v[to++] = l.v[i];

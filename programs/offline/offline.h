@@ -52,8 +52,5 @@ bool offline_get_base(const char *name, int64_t *ret);
 /* Base offsets of the segments in a directory (those with a .meta or a .data), ascending; *ret is
  * owned by the caller. -ENOMEM, -EIO. */
 MUST_CHECK int offline_bases(struct disk *d, const char *dir, int64_t **ret, size_t *ret_cnt);
-/* Reads a whole file into b (emptied first); NUL-terminated beyond its length. -ENOENT, -EIO,
- * -ENOMEM; -EFBIG beyond max. */
-MUST_CHECK int offline_read(struct disk *d, const char *path, size_t max, struct buf *b);
 
 #endif

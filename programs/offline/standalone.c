@@ -2,11 +2,11 @@
 
 #include "daemon/coordinators/producers/producers.h"
 #include "daemon/coordinators/transactions/transactions.h"
+#include "lib/base/sort.h"
 #include "programs/offline/offline.h"
 #include "raft/metalog/metalog.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 /* A record of an intent or of a staged transaction. Each gets a tombstone at the end. */
 struct entry {
@@ -66,8 +66,7 @@ static int has_live_entry(struct plog *log, bool *ret)
 	size_t cnt = entries.len / sizeof(*v);
 	bool is_found = false;
 
-	if (cnt)
-		qsort(v, cnt, sizeof(*v), compare);
+	buf_sort(&entries, sizeof(*v), compare);
 	for (size_t i = 0; i < cnt; i++)
 		if (!i || memcmp(v[i - 1].key, v[i].key, sizeof(v->key)) != 0)
 			is_found |= !v[i].is_tombstone;

@@ -8,6 +8,7 @@
 #include "programs/offline/verify.h"
 
 #include "daemon/config/commands.h"
+#include "lib/base/clock.h"
 #include "store/log/copy_mark.h"
 #include "store/log/key_file.h"
 #include "store/log/marker.h"
@@ -48,7 +49,7 @@ void verify_note(struct verify *v, const char *file, const char *fmt, ...)
 
 int verify_read(struct verify *v, struct disk *d, const char *path, size_t max, struct buf *b)
 {
-	int r = offline_read(d, path, max, b);
+	int r = disk_read_file(d, path, max, b);
 
 	if (disk_is_no_file(r))
 		verify_fault(v, path, 0, "is not a regular file");
@@ -63,13 +64,11 @@ int verify_read(struct verify *v, struct disk *d, const char *path, size_t max, 
 
 void verify_progress(struct verify *v, const char *what)
 {
-	struct timespec ts;
 	int64_t now;
 
 	if (v->shown_ms < 0)
 		return;
-	clock_gettime(CLOCK_MONOTONIC_COARSE, &ts);
-	now = (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
+	now = clock_read_ms(CLOCK_MONOTONIC_COARSE);
 	if (now - v->shown_ms < PROGRESS_MS)
 		return;
 	v->shown_ms = now;

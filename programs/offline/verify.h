@@ -20,7 +20,7 @@ void verify_fault(struct verify *v, const char *file, uint64_t pos, const char *
 /* "note: FILE: sentence". */
 void verify_note(struct verify *v, const char *file, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /*
- * offline_read(). What is no file, has more than max bytes or cannot be read is told as a fault,
+ * disk_read_file(). What is no file, has more than max bytes or cannot be read is told as a fault,
  * and the rest of the directory is still to be looked at: -EBADF. -ENOENT, -ENOMEM and others are
  * not told.
  */

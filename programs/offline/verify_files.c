@@ -53,7 +53,7 @@ static int ring_in_use(struct verify *v, uint64_t *ret)
 	if (v->clean)
 		return 0;
 	buf_init(&b);
-	r = offline_read(v->o.lower, "checkpoint", STORE_FILE_MAX, &b);
+	r = disk_read_file(v->o.lower, "checkpoint", STORE_FILE_MAX, &b);
 	if (!r && checkpoint_find(b.data, b.len, &h) >= 0)
 		*ret = h.ring_seed;
 	buf_fini(&b);
@@ -303,7 +303,7 @@ static int check_missing(struct verify *v, const struct metadata *md,
 	int slot, r;
 
 	buf_init(&b);
-	r = offline_read(v->o.lower, "checkpoint", STORE_FILE_MAX, &b);
+	r = disk_read_file(v->o.lower, "checkpoint", STORE_FILE_MAX, &b);
 	slot = r ? r : checkpoint_find(b.data, b.len, &h);
 	for (uint32_t i = 0; slot >= 0 && i < h.cnt; i++) {
 		const struct metadata_topic *t;

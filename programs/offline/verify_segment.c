@@ -54,7 +54,7 @@ static int side_open(struct check *c, struct side *s, const char *suffix, uint32
 	s->entry_len = entry_len;
 	s->usable = false;
 	s->at = 0;
-	r = offline_read(c->v->o.disk, s->path, SEGMENT_BYTES_MAX, &s->file);
+	r = disk_read_file(c->v->o.disk, s->path, SEGMENT_BYTES_MAX, &s->file);
 	/* What is no file was told before. */
 	if (r)
 		return r == -ENOENT || disk_is_no_file(r) ? 0 : r;

@@ -1,7 +1,5 @@
 #include "programs/offline/walk.h"
 
-#include "lib/base/limits.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,7 +72,6 @@ int walk_open(struct walk *w, struct disk *d, const char *dir, int64_t base_offs
 			    .meta_fd = -1,
 			    .data_fd = -1,
 			    .pos = FORMAT_HEAD_LEN };
-	buf_init(&w->meta);
 	w->chunk = malloc(CHUNK_LEN);
 	w->run = hash_run_new();
 	if (!w->chunk || !w->run)

@@ -142,10 +142,9 @@ static int check_signature(const struct policy *p, const struct jwt_keys *keys,
 		    is_signed_with(parts, key))
 			return 0;
 	}
-	sentence_refuse(ret_message,
-			"the token is not signed with a key of the provider (kid %.60s)",
-			*id ? id : "missing");
-	return -ENOKEY;
+	return sentence_fail(ret_message, -ENOKEY,
+			     "the token is not signed with a key of the provider (kid %.60s)",
+			     *id ? id : "missing");
 }
 
 /* ---- The claims ---- */

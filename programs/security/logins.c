@@ -1,5 +1,6 @@
 #include "programs/security/logins.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/hash.h"
 #include "lib/record/base64.h"
 #include "programs/security/backoff.h"
@@ -13,7 +14,6 @@
 #include <stdlib.h>
 #include <sys/random.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 /* A failure takes at least this long if its cost depends on the user's credentials. It is the
@@ -39,14 +39,6 @@ struct logins {
 	struct backoff backoff, overflow;
 };
 
-static int64_t now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 /* ---- Active logins ---- */
 
 static bool is_valid(const struct logins *all, const struct login_proof *p)
@@ -63,7 +55,8 @@ static bool is_valid(const struct logins *all, const struct login_proof *p)
 
 int64_t logins_lifetime_ms(const struct login *l)
 {
-	return l->proof.expires_ms ? l->proof.expires_ms - now_ms() : INT64_MAX;
+	return l->proof.expires_ms ? l->proof.expires_ms - clock_read_ms(CLOCK_MONOTONIC)
+				   : INT64_MAX;
 }
 
 static void review(struct logins *all, bool only_expiry)
@@ -156,7 +149,7 @@ static bool is_limited(struct logins *all, const struct login *l)
 	int delay_ms;
 
 	pthread_mutex_lock(&all->lock);
-	delay_ms = delay_of(all, l, now_ms());
+	delay_ms = delay_of(all, l, clock_read_ms(CLOCK_MONOTONIC));
 	pthread_mutex_unlock(&all->lock);
 	return delay_ms < 0;
 }
@@ -178,7 +171,7 @@ static enum login_result conclude(struct logins *all, struct login *l, const str
 				  int64_t fail_at_ms)
 {
 	enum login_result result = LOGIN_LIMITED;
-	int64_t now = now_ms(), due_ms;
+	int64_t now = clock_read_ms(CLOCK_MONOTONIC), due_ms;
 	bool is_news = false;
 	int delay_ms;
 
@@ -195,7 +188,7 @@ static enum login_result conclude(struct logins *all, struct login *l, const str
 		fprintf(stderr, "topicfs %s: too many failed logins from %s; delaying its logins\n",
 			all->gateway_name, l->address);
 	due_ms = MAX(now + delay_ms, result == LOGIN_OK ? 0 : fail_at_ms);
-	for (; now < due_ms; now = now_ms())
+	for (; now < due_ms; now = clock_read_ms(CLOCK_MONOTONIC))
 		poll(NULL, 0, (int)(due_ms - now));
 	return result;
 }
@@ -317,7 +310,7 @@ enum login_result logins_by_secret(struct logins *all, struct login *l, struct w
 	p = prove_secret(all, name, secret, false);
 	if (!p.user && all->verifiers) {
 		refresh(all);
-		fail_at_ms = name.text ? now_ms() + FAILURE_MIN_MS : 0;
+		fail_at_ms = name.text ? clock_read_ms(CLOCK_MONOTONIC) + FAILURE_MIN_MS : 0;
 		p = prove_secret(all, name, secret, true);
 	}
 	return conclude(all, l, &p, fail_at_ms);
@@ -366,7 +359,7 @@ enum login_result logins_begin_scram(struct logins *all, struct login *l, struct
 	base64_put(&nonce, random, sizeof(random));
 	if (buf_err(&nonce))
 		out->err = nonce.err;
-	scram_put_challenge(s, (struct word){ (char *)nonce.data, nonce.len }, out);
+	scram_put_challenge(s, word_of_buf(&nonce), out);
 	buf_fini(&nonce);
 	return LOGIN_OK;
 }
@@ -392,7 +385,7 @@ static struct login_proof prove_scram(struct logins *all, const struct scram *s,
 enum login_result logins_finish_scram(struct logins *all, struct login *l, struct scram *s,
 				      struct word message, struct buf *out)
 {
-	int64_t fail_at_ms = now_ms() + FAILURE_MIN_MS;
+	int64_t fail_at_ms = clock_read_ms(CLOCK_MONOTONIC) + FAILURE_MIN_MS;
 	struct login_proof p = { 0 };
 	size_t len = out->len;
 	enum login_result result;
@@ -407,7 +400,7 @@ enum login_result logins_finish_scram(struct logins *all, struct login *l, struc
 		return result;
 	}
 	pthread_mutex_lock(&all->lock);
-	backoff_open_overflow(&all->overflow, l->attempt, now_ms());
+	backoff_open_overflow(&all->overflow, l->attempt, clock_read_ms(CLOCK_MONOTONIC));
 	pthread_mutex_unlock(&all->lock);
 	return LOGIN_OK;
 }
@@ -463,26 +456,22 @@ static int prove_jwt(struct logins *all, struct word name, struct word token,
 
 	if (r)
 		return r;
-	ret->expires_ms = now_ms() + who.lifetime_ms;
-	if (name.len && !word_is(name, who.name)) {
-		sentence_refuse(ret_message, "the authorization ID is not the token's user");
-		return -EACCES;
-	}
-	if (!strcmp(who.name, "root")) {
-		sentence_refuse(ret_message, "no token can log in as root");
-		return -EACCES;
-	}
+	ret->expires_ms = clock_read_ms(CLOCK_MONOTONIC) + who.lifetime_ms;
+	if (name.len && !word_is(name, who.name))
+		return sentence_fail(ret_message, -EACCES,
+				     "the authorization ID is not the token's user");
+	if (!strcmp(who.name, "root"))
+		return sentence_fail(ret_message, -EACCES, "no token can log in as root");
 	if (!find_user(all, &who))
 		refresh(all);
 	r = find_user(all, &who) ? 0 : create_user(all, who.name, ret_message);
 	u = r ? NULL : find_user(all, &who);
 	if (!u)
 		return r ?: -EAGAIN;
-	if (!u->uid || u->uid == geteuid() || u->uid == verifiers_broker_uid(all->verifiers)) {
-		sentence_refuse(ret_message, "user %.100s has uid %u, which no token can log in as",
-				who.name, u->uid);
-		return -EACCES;
-	}
+	if (!u->uid || u->uid == geteuid() || u->uid == verifiers_broker_uid(all->verifiers))
+		return sentence_fail(ret_message, -EACCES,
+				     "user %.100s has uid %u, which no token can log in as",
+				     who.name, u->uid);
 	ret->user = u;
 	return 0;
 }

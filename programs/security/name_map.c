@@ -1,7 +1,5 @@
 #include "programs/security/name_map.h"
 
-#include <errno.h>
-
 #define STARS_MAX 8U
 
 static size_t count_stars(const char *pattern)

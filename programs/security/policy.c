@@ -5,7 +5,6 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -121,10 +120,9 @@ static char *trim(char *text)
 static int add_group(struct policy *p, char *value, char ret_message[SENTENCE_MAX])
 {
 	char *colon = strrchr(value, ':');
-	size_t len = colon ? strspn(colon + 1, "0123456789") : 0;
-	unsigned long long gid = len && len <= 10 ? strtoull(colon + 1, NULL, 10) : UINT32_MAX;
+	uint64_t gid;
 
-	if (gid >= UINT32_MAX || colon == value || colon[1 + len])
+	if (!colon || colon == value || word_parse_uint(word_of(colon + 1), UINT32_MAX - 1, &gid))
 		return sentence_refuse(ret_message, "expected oidc.group=NAME:GID");
 	*colon = 0;
 	buf_put(&p->groups, &(struct oidc_group){ value, (uint32_t)gid },

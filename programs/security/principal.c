@@ -1,25 +1,17 @@
 #include "programs/security/principal.h"
 
 #include <ctype.h>
-#include <errno.h>
+
+#include "lib/base/word_parse.h"
 
 static void skip(struct word *text, size_t len)
 {
 	*text = (struct word){ text->text + len, text->len - len };
 }
 
-static bool take(struct word *text, const char *prefix)
-{
-	size_t len = strlen(prefix);
-	bool has_prefix = text->len >= len && !memcmp(text->text, prefix, len);
-
-	skip(text, has_prefix ? len : 0);
-	return has_prefix;
-}
-
 static void skip_blanks(struct word *text)
 {
-	while (take(text, " ") || take(text, "\t"))
+	while (word_take_prefix(text, " ") || word_take_prefix(text, "\t"))
 		continue;
 }
 
@@ -32,19 +24,22 @@ static bool take_field(struct word *text, struct word *ret)
 		len += text->text[len] == '\\' && len + 1 < text->len ? 2 : 1;
 	*ret = (struct word){ text->text, len };
 	skip(text, len);
-	return take(text, "/");
+	return word_take_prefix(text, "/");
 }
 
 static int take_rule(struct word *text, struct principal_rule *ret, char ret_message[SENTENCE_MAX])
 {
 	struct word pattern, replacement;
 
-	if (take(text, "DEFAULT"))
+	if (word_take_prefix(text, "DEFAULT"))
 		return 0;
-	if (!take(text, "RULE:") || !take_field(text, &pattern) || !take_field(text, &replacement))
+	if (!word_take_prefix(text, "RULE:") || !take_field(text, &pattern) ||
+	    !take_field(text, &replacement))
 		return sentence_refuse(ret_message,
 				       "expected DEFAULT or RULE:PATTERN/REPLACEMENT/[LU]");
-	ret->letter_case = (char)(take(text, "L") ? 'L' : take(text, "U") ? 'U' : 0);
+	ret->letter_case = (char)(word_take_prefix(text, "L")	? 'L'
+				  : word_take_prefix(text, "U") ? 'U'
+								: 0);
 	return rewrite_new(pattern, replacement, &ret->rewrite, ret_message);
 }
 
@@ -61,7 +56,7 @@ int principal_rules_parse(struct word text, struct principal_rules *ret,
 		if (r)
 			return r;
 		skip_blanks(&text);
-		if (text.len && !take(&text, ","))
+		if (text.len && !word_take_prefix(&text, ","))
 			return sentence_refuse(ret_message,
 					       "expected a comma after rule %u; write a slash in a "
 					       "rule as \\/",

@@ -1,16 +1,16 @@
 #include "programs/security/provider.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/limits.h"
 #include "lib/base/word_parse.h"
 #include "lib/io/bundle.h"
+#include "lib/io/thread.h"
 #include "lib/record/json_tree.h"
-#include "programs/client/mount.h"
 #include "programs/client/reporter.h"
 #include "programs/client/secret_file.h"
 
 #include <curl/curl.h>
 #include <errno.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,10 +83,9 @@ static long perform(struct provider *p, CURL *e, const char *url, struct buf *ou
 	    (!ca || (!curl_easy_setopt(e, CURLOPT_CAINFO, ca) &&
 		     !curl_easy_setopt(e, CURLOPT_CAPATH, NULL))))
 		code = curl_easy_perform(e);
-	if (code) {
-		sentence_refuse(ret_message, "%.150s: %s", url, curl_easy_strerror(code));
-		return -EAGAIN;
-	}
+	if (code)
+		return sentence_fail(ret_message, -EAGAIN, "%.150s: %s", url,
+				     curl_easy_strerror(code));
 	curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, &status);
 	sentence_refuse(ret_message, "%.150s: status %ld", url, status);
 	return status;
@@ -163,7 +162,7 @@ static bool fetch(struct provider *p, struct endpoints *ret, char ret_message[SE
 	bool is_good = (url || discover(p, ret, ret_message)) &&
 		       get(p, url ?: ret->keys, &text, ret_message);
 
-	keys = is_good ? jwt_keys_parse((struct word){ (const char *)text.data, text.len }) : NULL;
+	keys = is_good ? jwt_keys_parse(word_of_buf(&text)) : NULL;
 	buf_fini(&text);
 	if (is_good && !keys)
 		sentence_refuse(ret_message, "%.150s has no RSA or EC key", url ?: ret->keys);
@@ -174,17 +173,6 @@ static bool fetch(struct provider *p, struct endpoints *ret, char ret_message[SE
 	p->keys = keys;
 	pthread_rwlock_unlock(&p->keys_lock);
 	return true;
-}
-
-static struct timespec after_ms(int64_t ms)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	t.tv_nsec += ms % 1000 * 1000000;
-	t.tv_sec += ms / 1000 + t.tv_nsec / 1000000000;
-	t.tv_nsec %= 1000000000;
-	return t;
 }
 
 /* The lock is held. Returns false after the deadline, or at shutdown. */
@@ -212,7 +200,7 @@ static void *follow(void *arg)
 
 	pthread_mutex_lock(&p->lock);
 	while (!p->is_stopping) {
-		struct timespec until = after_ms(PAUSE_MS);
+		struct timespec until = timespec_of_ms(clock_read_ms(CLOCK_MONOTONIC) + PAUSE_MS);
 		struct endpoints found = { 0 };
 		char why[SENTENCE_MAX];
 		bool is_good;
@@ -228,7 +216,8 @@ static void *follow(void *arg)
 		pthread_cond_broadcast(&p->has_changed);
 		while (await_change(p, &until))
 			continue;
-		until = after_ms(is_good ? REFRESH_MS : RETRY_MS);
+		until = timespec_of_ms(clock_read_ms(CLOCK_MONOTONIC) +
+				       (is_good ? REFRESH_MS : RETRY_MS));
 		while (p->wanted_cnt <= p->started_cnt && await_change(p, &until))
 			continue;
 	}
@@ -239,7 +228,7 @@ static void *follow(void *arg)
 /* Waits for a fetch that starts after this call, or for the first one. */
 static int refresh(struct provider *p, char ret_message[SENTENCE_MAX])
 {
-	const struct timespec until = after_ms(WAIT_MS);
+	const struct timespec until = timespec_of_ms(clock_read_ms(CLOCK_MONOTONIC) + WAIT_MS);
 	uint64_t wanted_cnt;
 	bool is_good;
 
@@ -264,7 +253,7 @@ static int verify(struct provider *p, struct word token, struct jwt_identity *re
 	int r;
 
 	pthread_rwlock_rdlock(&p->keys_lock);
-	r = jwt_verify(p->policy, p->keys, token, mount_now_ms(), ret, ret_message);
+	r = jwt_verify(p->policy, p->keys, token, clock_read_ms(CLOCK_REALTIME), ret, ret_message);
 	pthread_rwlock_unlock(&p->keys_lock);
 	return r;
 }
@@ -290,8 +279,8 @@ static int get_endpoints(struct provider *p, struct endpoints *ret, char ret_mes
 		if (!i && refresh(p, ret_message))
 			return -EAGAIN;
 	}
-	sentence_refuse(ret_message, "the OIDC provider has no HTTPS endpoints for browsers");
-	return -EAGAIN;
+	return sentence_fail(ret_message, -EAGAIN,
+			     "the OIDC provider has no HTTPS endpoints for browsers");
 }
 
 int provider_get_sign_in_url(struct provider *p, struct buf *out, char ret_message[SENTENCE_MAX])
@@ -325,8 +314,7 @@ static int put_client(const struct policy *policy, struct buf *form, char ret_me
 	while (secret.len && strchr(" \r\n", secret.data[secret.len - 1]))
 		secret.len--;
 	if (secret.len)
-		put_field(form, "client_secret",
-			  word_skip_bom((struct word){ (const char *)secret.data, secret.len }));
+		put_field(form, "client_secret", word_skip_bom(word_of_buf(&secret)));
 	buf_fini(&secret);
 	buf_put_u8(form, 0);
 	r = r ?: buf_err(form);
@@ -381,8 +369,6 @@ const struct policy *provider_policy(const struct provider *p)
 struct provider *provider_start(const char *name, const struct policy *policy)
 {
 	struct provider *p = curl_global_init(CURL_GLOBAL_DEFAULT) ? NULL : calloc(1, sizeof(*p));
-	sigset_t every, before;
-	int r;
 
 	if (!p)
 		return NULL;
@@ -391,13 +377,10 @@ struct provider *provider_start(const char *name, const struct policy *policy)
 	pthread_rwlock_init(&p->keys_lock, NULL);
 	pthread_mutex_init(&p->lock, NULL);
 	pthread_cond_init(&p->has_changed, NULL);
-	sigfillset(&every);
-	pthread_sigmask(SIG_SETMASK, &every, &before);
-	r = pthread_create(&p->thread, NULL, follow, p);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	if (r)
-		free(p);
-	return r ? NULL : p;
+	if (!thread_start(&p->thread, follow, p))
+		return p;
+	free(p);
+	return NULL;
 }
 
 void provider_stop(struct provider *p)

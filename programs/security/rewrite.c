@@ -2,6 +2,7 @@
 
 #include "lib/base/buf.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -16,11 +17,6 @@ struct rewrite {
 	struct buf replacement; /* in the syntax of PCRE2 */
 };
 
-static bool is_digit(char c)
-{
-	return c >= '0' && c <= '9';
-}
-
 /* Returns false if it names a group that the pattern lacks. */
 static bool translate(struct word text, uint32_t group_cnt, struct buf *out)
 {
@@ -28,7 +24,7 @@ static bool translate(struct word text, uint32_t group_cnt, struct buf *out)
 		char c = text.text[i];
 
 		if (c == '$') {
-			if (++i == text.len || !is_digit(text.text[i]) ||
+			if (++i == text.len || !isdigit((uint8_t)text.text[i]) ||
 			    (uint32_t)(text.text[i] - '0') > group_cnt)
 				return false;
 			buf_printf(out, "${%c}", text.text[i]);

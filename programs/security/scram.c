@@ -1,5 +1,6 @@
 #include "programs/security/scram.h"
 
+#include "lib/base/word_parse.h"
 #include "lib/record/base64.h"
 
 #include <gnutls/crypto.h>
@@ -67,11 +68,11 @@ void scram_fini(struct scram *s)
 
 bool scram_take_first(struct scram *s, struct word message)
 {
-	struct word rest = message, binding = scram_take_field(&rest),
-		    acts_as = scram_take_field(&rest);
+	struct word rest = message, binding = word_take_item(&rest, ','),
+		    acts_as = word_take_item(&rest, ',');
 	size_t header_len = message.len - rest.len;
-	struct word name = scram_value_of(scram_take_field(&rest), 'n');
-	struct word nonce = scram_value_of(scram_take_field(&rest), 'r');
+	struct word name = scram_value_of(word_take_item(&rest, ','), 'n');
+	struct word nonce = scram_value_of(word_take_item(&rest, ','), 'r');
 
 	if ((!word_is(binding, "n") && !word_is(binding, "y")) || !nonce.len ||
 	    (acts_as.len && word_compare(scram_value_of(acts_as, 'a'), name)) ||
@@ -110,14 +111,14 @@ static bool decodes_to(struct word base64, size_t len, struct buf *out)
 
 bool scram_take_final(struct scram *s, struct word message)
 {
-	struct word rest = message, binding = scram_value_of(scram_take_field(&rest), 'c');
-	struct word nonce = scram_value_of(scram_take_field(&rest), 'r'),
-		    last = scram_take_field(&rest);
+	struct word rest = message, binding = scram_value_of(word_take_item(&rest, ','), 'c');
+	struct word nonce = scram_value_of(word_take_item(&rest, ','), 'r'),
+		    last = word_take_item(&rest, ',');
 	struct buf header = { 0 }, proof = { 0 };
 	bool is_valid;
 
 	while (rest.len)
-		last = scram_take_field(&rest);
+		last = word_take_item(&rest, ',');
 	/* Before version 2.6.1, librdkafka puts its own nonce in front once more. Kafka accepts
 	 * that too. */
 	is_valid = !buf_err(&s->transcript) && nonce.len >= s->nonce_len &&

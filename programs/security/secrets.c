@@ -6,11 +6,13 @@
  */
 #include "programs/security/secrets.h"
 
+#include "lib/base/clock.h"
+#include "lib/io/thread.h"
+#include "lib/net/cert_file.h"
 #include "programs/client/reporter.h"
 #include "programs/client/secret_file.h"
 #include "programs/security/certificate.h"
 #include "programs/security/client_ca.h"
-#include "programs/security/expiry.h"
 #include "programs/security/logins.h"
 #include "programs/security/provider.h"
 
@@ -96,8 +98,9 @@ static void report_certs(const struct secrets *all, struct source *s)
 {
 	struct cert_list list = { 0 };
 
-	expiry_read(&s->last.texts[0], s->paths[0], s->kind != SOURCE_CERTIFICATE, &s->certs);
-	if (s->certs.cnt && s->certs.v->end_s <= mount_now_ms() / 1000)
+	s->certs.cnt = 0;
+	cert_text_list(&s->last.texts[0], s->paths[0], s->kind != SOURCE_CERTIFICATE, &s->certs);
+	if (s->certs.cnt && s->certs.v->end_s <= clock_read_ms(CLOCK_REALTIME) / 1000)
 		fprintf(stderr, "topicfs %s: a certificate in %s has expired\n", all->name,
 			s->paths[0]);
 	for (const struct source *o = all->sources; o < all->sources + all->source_cnt; o++)
@@ -188,13 +191,9 @@ static void *watch(void *arg)
 
 static bool start_thread(struct secrets *all)
 {
-	sigset_t every, before;
 
 	all->stop_fd = eventfd(0, EFD_CLOEXEC);
-	sigfillset(&every);
-	pthread_sigmask(SIG_SETMASK, &every, &before);
-	all->has_thread = all->stop_fd >= 0 && !pthread_create(&all->thread, NULL, watch, all);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	all->has_thread = all->stop_fd >= 0 && !thread_start(&all->thread, watch, all);
 	if (!all->has_thread)
 		fprintf(stderr, "topicfs %s: out of threads or file descriptors\n", all->name);
 	return all->has_thread;
@@ -242,9 +241,7 @@ static bool load_policy(struct secrets *all, const struct program_options *o)
 	struct buf text = { 0 };
 	int r = o->security ? secret_file_read(o->security, &text) : 0;
 
-	r = r
-		    ?: policy_parse(&all->policy,
-				    (struct word){ (const char *)text.data, text.len }, why);
+	r = r ?: policy_parse(&all->policy, word_of_buf(&text), why);
 	buf_fini(&text);
 	for (unsigned slot = 0; !r && slot <= all->policy.listener_cnt; slot++) {
 		const char *fault = add_entrance(all, o, slot);

@@ -1,14 +1,14 @@
 #include "programs/security/verifiers.h"
 
+#include "lib/base/clock.h"
+#include "lib/io/thread.h"
 #include "programs/client/reporter.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 
 /* Only while the broker sends no status, or the file cannot be read. */
 #define POLL_MS 250
@@ -33,17 +33,6 @@ struct verifiers {
 	bool is_notified;    /* the broker reports each change of the metadata */
 	uint64_t generation; /* of its last status */
 };
-
-static struct timespec time_in(long ms)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	t.tv_nsec += ms * 1000000;
-	t.tv_sec += t.tv_nsec / 1000000000;
-	t.tv_nsec %= 1000000000;
-	return t;
-}
 
 /* Leaves `out` empty if the header has not changed. */
 static bool read_file(const struct verifiers *v, struct buf *out, struct refusal *r)
@@ -99,7 +88,7 @@ static void *run(void *arg)
 		v->started_cnt++;
 		pthread_mutex_unlock(&v->lock);
 		poll_once(v);
-		due = time_in(POLL_MS);
+		due = timespec_of_ms(clock_read_ms(CLOCK_MONOTONIC) + POLL_MS);
 		pthread_mutex_lock(&v->lock);
 		v->done_cnt++;
 		pthread_cond_broadcast(&v->is_done);
@@ -133,7 +122,6 @@ struct verifiers *verifiers_start(const char *name, const struct mount *m,
 				  verifiers_callback *on_change, void *ctx)
 {
 	struct verifiers *v = malloc(sizeof(*v));
-	sigset_t every, before;
 	int r;
 
 	if (!v)
@@ -145,10 +133,7 @@ struct verifiers *verifiers_start(const char *name, const struct mount *m,
 				 .lock = PTHREAD_MUTEX_INITIALIZER,
 				 .is_wanted = PTHREAD_COND_INITIALIZER,
 				 .is_done = PTHREAD_COND_INITIALIZER };
-	sigfillset(&every);
-	pthread_sigmask(SIG_SETMASK, &every, &before);
-	r = pthread_create(&v->thread, NULL, run, v);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	r = thread_start(&v->thread, run, v);
 	if (r)
 		free(v);
 	else
@@ -170,7 +155,8 @@ void verifiers_stop(struct verifiers *v)
 
 void verifiers_refresh(struct verifiers *v)
 {
-	const struct timespec due = time_in(REFRESH_WAIT_MS);
+	const struct timespec due =
+		timespec_of_ms(clock_read_ms(CLOCK_MONOTONIC) + REFRESH_WAIT_MS);
 	uint64_t wanted_cnt;
 
 	pthread_mutex_lock(&v->lock);

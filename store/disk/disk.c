@@ -131,6 +131,31 @@ int disk_read_full(struct disk *d, int fd, void *buf, size_t len, uint64_t pos)
 	return (size_t)n == len ? 0 : -EBADMSG;
 }
 
+int disk_read_file(struct disk *d, const char *path, size_t max, struct buf *b)
+{
+	struct disk_stat st = { 0 };
+	int fd, close_err, r;
+
+	buf_reset(b);
+	r = disk_open(d, path, DISK_RDONLY, &fd);
+	if (r)
+		return r;
+	r = disk_fstat(d, fd, &st);
+	if (!r && (st.is_dir || st.size > max))
+		r = -EFBIG;
+	if (!r)
+		r = buf_reserve(b, (size_t)st.size + 1);
+	if (!r)
+		r = disk_read_full(d, fd, b->data, (size_t)st.size, 0);
+	if (!r) {
+		b->len = (size_t)st.size;
+		b->data[b->len] = '\0';
+	}
+	close_err = disk_close(d, fd);
+	r = r == -EBADMSG ? -EIO : r;
+	return r ? r : close_err;
+}
+
 int disk_writev(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64_t pos)
 {
 	struct iovec left[8];

@@ -20,6 +20,7 @@
 #define TOPICFS_STORE_DISK_H
 
 #include "lib/base/assert.h"
+#include "lib/base/buf.h"
 #include "lib/base/list.h"
 #include "store/disk/behind.h"
 
@@ -202,6 +203,9 @@ bool disk_req_uses(const struct disk_req *req, int fd);
 MUST_CHECK ssize_t disk_read(struct disk *d, int fd, void *buf, size_t len, uint64_t pos);
 /* Exactly len bytes; -EBADMSG where the file ends before. */
 MUST_CHECK int disk_read_full(struct disk *d, int fd, void *buf, size_t len, uint64_t pos);
+/* Replaces the contents of b with those of a file, which a NUL follows. Fails with -EFBIG for a
+ * directory or more than max bytes. */
+MUST_CHECK int disk_read_file(struct disk *d, const char *path, size_t max, struct buf *b);
 /* All of it, or a negative errno, and then an unknown part may stand there (EINTR and short counts
  * are repeated inside). */
 MUST_CHECK int disk_writev(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64_t pos);

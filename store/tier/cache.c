@@ -583,7 +583,7 @@ uint64_t tier_cache_serial(struct tier_cache *c)
 	return ++c->serial;
 }
 
-struct tier_memo *tier_cache_memo(struct tier_cache *c, const void *key, size_t len, bool creates)
+struct tier_memo *tier_cache_memo(struct tier_cache *c, const void *key, size_t len)
 {
 	struct tier_node *n;
 	uint64_t hash[2];
@@ -591,7 +591,7 @@ struct tier_memo *tier_cache_memo(struct tier_cache *c, const void *key, size_t 
 	hash_xxh3_128(key, len, 0, hash);
 	n = tier_node_find(c, hash);
 	if (!n) {
-		struct memo *m = creates ? calloc(1, sizeof(*m)) : NULL;
+		struct memo *m = calloc(1, sizeof(*m));
 
 		if (!m)
 			return NULL;

@@ -145,9 +145,9 @@ struct tier_memo {
 	int64_t v[4];
 };
 
-/* Finds the memo for these bytes, or creates a zeroed one if `creates` is set. The result is
- * borrowed until the next call. Returns NULL if there is none, or no memory. */
-struct tier_memo *tier_cache_memo(struct tier_cache *c, const void *key, size_t len, bool creates);
+/* Finds the memo for these bytes, or creates a zeroed one. The result is borrowed until the next
+ * call. Returns NULL if there is no memory. */
+struct tier_memo *tier_cache_memo(struct tier_cache *c, const void *key, size_t len);
 
 /* Decodes a batch. The result is borrowed until the next call. Fails with -ENOMEM or -EBADMSG. */
 struct batch;

@@ -9,8 +9,6 @@
  */
 #include "store/tier/cache_impl.h"
 
-#include "store/copy.h"
-
 #include <errno.h>
 #include <stdlib.h>
 

@@ -1,6 +1,7 @@
 #include "store/tier/key.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/hex.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -22,11 +23,7 @@ uint64_t tier_seed(const struct tier_owner *o)
 
 void tier_id_format(const uint8_t id[16], char ret[TIER_ID_TEXT_LEN + 1])
 {
-	for (unsigned i = 0; i < ID_LEN; i++) {
-		*ret++ = digits[id[i] >> 4];
-		*ret++ = digits[id[i] & 15];
-	}
-	*ret = '\0';
+	hex_put(id, ID_LEN, ret);
 }
 
 void tier_prefix_all(const uint8_t incarnation[16], char ret[BUCKET_KEY_MAX + 1])
@@ -37,8 +34,8 @@ void tier_prefix_all(const uint8_t incarnation[16], char ret[BUCKET_KEY_MAX + 1]
 	snprintf(ret, KEY_SIZE, "%s/topics/", id);
 }
 
-void tier_prefix_topic(const uint8_t incarnation[16], const struct tier_owner *o,
-		       char ret[BUCKET_KEY_MAX + 1])
+void tier_prefix_partition(const uint8_t incarnation[16], const struct tier_owner *o,
+			   char ret[BUCKET_KEY_MAX + 1])
 {
 	char id[2 * ID_LEN + 1];
 	size_t len;
@@ -46,17 +43,8 @@ void tier_prefix_topic(const uint8_t incarnation[16], const struct tier_owner *o
 	tier_prefix_all(incarnation, ret);
 	len = strlen(ret);
 	tier_id_format(o->topic_id, id);
-	snprintf(ret + len, KEY_SIZE - len, "%.*s/%s/", TOPIC_NAME_MAX, o->topic, id);
-}
-
-void tier_prefix_partition(const uint8_t incarnation[16], const struct tier_owner *o,
-			   char ret[BUCKET_KEY_MAX + 1])
-{
-	size_t len;
-
-	tier_prefix_topic(incarnation, o, ret);
-	len = strlen(ret);
-	snprintf(ret + len, KEY_SIZE - len, "%" PRIu32 "/", o->partition);
+	snprintf(ret + len, KEY_SIZE - len, "%.*s/%s/%" PRIu32 "/", TOPIC_NAME_MAX, o->topic, id,
+		 o->partition);
 }
 
 void tier_key_format(const struct tier_owner *o, const struct tier_name *name,

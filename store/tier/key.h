@@ -33,8 +33,6 @@ void tier_key_format(const struct tier_owner *o, const struct tier_name *name,
 /* The common prefix of the keys that an incarnation has written for all topics, for one topic (the
  * partition is ignored), and for one partition. Each ends in a slash. */
 void tier_prefix_all(const uint8_t incarnation[16], char ret[BUCKET_KEY_MAX + 1]);
-void tier_prefix_topic(const uint8_t incarnation[16], const struct tier_owner *o,
-		       char ret[BUCKET_KEY_MAX + 1]);
 void tier_prefix_partition(const uint8_t incarnation[16], const struct tier_owner *o,
 			   char ret[BUCKET_KEY_MAX + 1]);
 

@@ -371,7 +371,7 @@ static int step(struct tier_reader *r, struct query *q, struct tier_memo **ret)
 
 	r->step_cnt++;
 	q->serial = r->serial;
-	m = *ret = tier_cache_memo(r->cache, q, sizeof(*q), true);
+	m = *ret = tier_cache_memo(r->cache, q, sizeof(*q));
 	if (!m)
 		return -ENOMEM;
 	do {
@@ -617,7 +617,7 @@ static int step_to_block(struct tier_reader *r, struct query *q, enum tier_need 
 	int err;
 
 	q->serial = r->serial;
-	m = tier_cache_memo(r->cache, q, sizeof(*q), true);
+	m = tier_cache_memo(r->cache, q, sizeof(*q));
 	if (!m)
 		return -ENOMEM;
 	*ret = NULL;

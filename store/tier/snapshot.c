@@ -1,6 +1,7 @@
 #include "store/tier/snapshot.h"
 
 #include "lib/base/hash.h"
+#include "lib/base/hex.h"
 #include "store/tier/key.h"
 
 #include <errno.h>
@@ -44,11 +45,8 @@ int tier_snapshot_parse(const char *key, struct tier_snapshot_name *ret)
 
 	if (strlen(key) <= AT_TIME)
 		return -EINVAL;
-	for (size_t i = 0; i < sizeof(name.incarnation); i++) {
-		const char pair[] = { key[AT_ID + 2 * i], key[AT_ID + 2 * i + 1], '\0' };
-
-		name.incarnation[i] = (uint8_t)strtoul(pair, NULL, 16);
-	}
+	for (size_t i = 0; i < sizeof(name.incarnation); i++)
+		name.incarnation[i] = (uint8_t)hex_get(key + AT_ID + 2 * i, 2);
 	name.number = strtoull(key + AT_NUMBER, NULL, 10);
 	name.index = strtoull(key + AT_INDEX, NULL, 10);
 	name.time_ms = strtoll(key + AT_TIME, &end, 10);

@@ -179,7 +179,7 @@ static void serve_commit(struct group_job *j)
 		in_i64(q); /* retention time: the broker's setting decides instead */
 	in_commit(q, &c);
 	if (!q->in.err)
-		offset_list_fail(&c.list, NULL, commit(j, id, &c));
+		offset_list_fail(&c.list, commit(j, id, &c));
 	if (q->version >= 3)
 		out_i32(q, 0);
 	out_offset_errors(q, &c.list);

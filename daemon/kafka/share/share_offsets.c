@@ -268,7 +268,7 @@ static int alter(struct offsets *o)
 	buf_fini(&lines);
 	if (error != ERROR_OFFSET_OUT_OF_RANGE && error != ERROR_UNKNOWN_TOPIC_OR_PARTITION)
 		return error;
-	offset_list_fail(&o->list, NULL, error);
+	offset_list_fail(&o->list, error);
 	return ERROR_NONE;
 }
 

@@ -95,11 +95,8 @@ static int compare_types(const void *a, const void *b)
 
 static int compare_names(const void *a, const void *b)
 {
-	const struct json_node *x = *(const struct json_node *const *)a;
-	const struct json_node *y = *(const struct json_node *const *)b;
-	int r = memcmp(x->text, y->text, MIN(x->len, y->len));
-
-	return r ? r : (x->len > y->len) - (x->len < y->len);
+	return json_node_compare(*(const struct json_node *const *)a,
+				 *(const struct json_node *const *)b);
 }
 
 static int get_type(struct compile *c, uint32_t at, struct space space, struct avro_type **ret);

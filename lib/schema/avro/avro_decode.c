@@ -100,7 +100,7 @@ static inline bool put_integer(struct decoder *d, const struct avro_type *t)
 	if (!get_long(d, &v) || (t->kind == AVRO_INT && v != (int32_t)v))
 		return false;
 	if (t->logical != AVRO_TIME || !put_time(d->out, t, v))
-		plain_put_i64(d->out, v);
+		json_text_put_i64(d->out, v);
 	return true;
 }
 

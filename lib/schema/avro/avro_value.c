@@ -299,7 +299,6 @@ int avro_check_bytes(const struct avro *a, const void *data, size_t len, uint64_
 	cur_init(&b.c, data, len);
 	if (get_value(&b, a->root) && !cur_left(&b.c))
 		return 0;
-	sentence_refuse(ret_sentence, "value: is not valid against its Avro schema at byte %zu",
-			b.c.pos);
-	return -EBADMSG;
+	return sentence_fail(ret_sentence, -EBADMSG,
+			     "value: is not valid against its Avro schema at byte %zu", b.c.pos);
 }

@@ -148,11 +148,6 @@ static bool has_span(const struct part *w, const struct conjunction *n, size_t f
 	return span.min >= wanted->min && span.max <= wanted->max;
 }
 
-static bool is_same_text(const struct json_node *a, const struct json_node *b)
-{
-	return a->len == b->len && !memcmp(a->text, b->text, a->len);
-}
-
 static bool covers_strings(struct cover *c, const struct part *w, const struct conjunction *n)
 {
 	bool has_pattern = !w->pattern_at;
@@ -161,8 +156,8 @@ static bool covers_strings(struct cover *c, const struct part *w, const struct c
 		return too_strict(c, w, "minLength or maxLength");
 	for (unsigned i = 0; !has_pattern && i < n->cnt; i++)
 		has_pattern = n->v[i]->pattern_at &&
-			      is_same_text(schema_node(c->narrow, n->v[i]->pattern_at),
-					   schema_node(c->wide, w->pattern_at));
+			      !json_node_compare(schema_node(c->narrow, n->v[i]->pattern_at),
+						 schema_node(c->wide, w->pattern_at));
 	return has_pattern || too_strict(c, w, "pattern");
 }
 
@@ -259,7 +254,7 @@ static bool has_required(const struct cover *c, const struct conjunction *n, uin
 		for (uint32_t k = 0; k < cnt && steps_take(c->steps, 1); k++) {
 			uint32_t idx = (*hint + k) % cnt;
 
-			if (!is_same_text(schema_node(c->narrow, list + 1 + idx), name))
+			if (json_node_compare(schema_node(c->narrow, list + 1 + idx), name))
 				continue;
 			*hint = idx + 1;
 			return true;
@@ -283,7 +278,7 @@ static bool is_known_pattern(const struct cover *c, const struct part *w,
 {
 	steps_take(c->steps, w->patterns.cnt);
 	for (uint32_t i = 0; i < w->patterns.cnt; i++)
-		if (is_same_text(w->patterns.v[i].text, text))
+		if (!json_node_compare(w->patterns.v[i].text, text))
 			return true;
 	return false;
 }
@@ -316,7 +311,7 @@ static bool covers_others(struct cover *c, const struct part *w, const struct co
 		}
 		for (uint32_t k = 0; k < p->patterns.cnt; k++) {
 			const struct pattern_part *m = &p->patterns.v[k];
-			bool is_same = pattern && is_same_text(m->text, pattern->text);
+			bool is_same = pattern && !json_node_compare(m->text, pattern->text);
 			struct conjunction member = { 0 };
 
 			if (!pattern && is_known_pattern(c, w, m->text))

@@ -2,6 +2,7 @@
  * Equality as JSON Schema defines it: numbers are compared by value, and the order of an object's
  * fields is ignored.
  */
+#include "lib/base/sort.h"
 #include "lib/schema/json/json_schema_impl.h"
 
 #include "lib/base/array.h"
@@ -9,12 +10,6 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
-
-static bool is_same_text(const struct json_node *a, const struct json_node *b)
-{
-	return a->len == b->len && !memcmp(a->text, b->text, a->len);
-}
 
 /* Returns the value of the named field in b, or 0. The search starts at *hint, because equal
  * objects usually have their fields in the same order. */
@@ -27,7 +22,7 @@ static uint32_t find_member(const struct json_tree *b, uint32_t object, uint32_t
 		at = at < end ? at : object + 1;
 		if (!steps_take(steps, 1 + name->len / STEP_BYTES))
 			break;
-		if (is_same_text(&b->nodes[at], name)) {
+		if (!json_node_compare(&b->nodes[at], name)) {
 			*hint = b->nodes[at + 1].next;
 			return at + 1;
 		}
@@ -53,7 +48,7 @@ bool value_is_equal(const struct json_tree *a, uint32_t i, const struct json_tre
 	case JSON_TRUE:
 		return true;
 	case JSON_STRING:
-		return is_same_text(x, y);
+		return !json_node_compare(x, y);
 	case JSON_NUMBER:
 		steps_take(steps, NUMBER_STEPS);
 		node_decimal(x, &m);
@@ -115,13 +110,6 @@ uint64_t value_hash(const struct json_tree *t, uint32_t at, uint64_t *steps)
 
 /* ---- Sets of values ---- */
 
-static int compare_hashed(const void *a, const void *b)
-{
-	const struct hashed_value *x = a, *y = b;
-
-	return (x->hash > y->hash) - (x->hash < y->hash);
-}
-
 int values_new(const struct json_tree *t, uint32_t array, uint64_t *steps,
 	       struct hashed_value **ret)
 {
@@ -141,7 +129,7 @@ int values_new(const struct json_tree *t, uint32_t array, uint64_t *steps,
 		free(v);
 		return -E2BIG;
 	}
-	qsort(v, cnt, sizeof(*v), compare_hashed);
+	qsort(v, cnt, sizeof(*v), order_u64);
 	*ret = v;
 	return 0;
 }

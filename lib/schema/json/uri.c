@@ -1,15 +1,11 @@
 #include "lib/schema/json/uri.h"
 
 #include "lib/base/hex.h"
+#include "lib/base/word.h"
 
-/* A borrowed URI component. text is NULL if the component is absent. */
-struct piece {
-	const char *text;
-	size_t len;
-};
-
+/* The components are borrowed. The text of an absent one is NULL. */
 struct uri {
-	struct piece scheme, authority, path, query;
+	struct word scheme, authority, path, query;
 };
 
 size_t uri_fragment(const char *ref, size_t len)
@@ -34,20 +30,20 @@ static void parse(const char *text, size_t len, struct uri *ret)
 
 	*ret = (struct uri){ 0 };
 	if (n && n < len && text[n] == ':') {
-		ret->scheme = (struct piece){ text, n };
+		ret->scheme = (struct word){ text, n };
 		text += n + 1;
 		len -= n + 1;
 	}
 	if (len >= 2 && !memcmp(text, "//", 2)) {
 		n = span(text + 2, len - 2, "/?");
-		ret->authority = (struct piece){ text + 2, n };
+		ret->authority = (struct word){ text + 2, n };
 		text += n + 2;
 		len -= n + 2;
 	}
 	n = span(text, len, "?");
-	ret->path = (struct piece){ text, n };
+	ret->path = (struct word){ text, n };
 	if (n < len)
-		ret->query = (struct piece){ text + n + 1, len - n - 1 };
+		ret->query = (struct word){ text + n + 1, len - n - 1 };
 }
 
 /* Removes the last path segment and its leading slash, but nothing before `start`. */

@@ -144,7 +144,7 @@ static void put_integer(struct decoder *d, const struct proto_node *field, uint6
 	if (field->type == PB_BOOL)
 		put_word(d, v ? "true" : "false");
 	else if (v < 0)
-		plain_put_i64(d->out, (int64_t)v);
+		json_text_put_i64(d->out, (int64_t)v);
 	else
 		plain_put_u64(d->out, (uint64_t)v);
 }

@@ -2,7 +2,6 @@
 #include "lib/schema/proto/proto_impl.h"
 
 #include "lib/record/base64.h"
-#include "lib/record/json_text.h"
 
 #include <errno.h>
 

@@ -85,7 +85,7 @@ int profile_find(const struct buf *text, const char *profile, const char *name,
 {
 	struct search s = { profile,
 			    name,
-			    word_skip_bom((struct word){ (const char *)text->data, text->len }),
+			    word_skip_bom(word_of_buf(text)),
 			    .parent_indent = SIZE_MAX,
 			    .value = ret,
 			    .result = -ENOENT };
@@ -97,28 +97,19 @@ int profile_find(const struct buf *text, const char *profile, const char *name,
 	return s.result;
 }
 
-/* Returns the text of a field of this type, which is empty if there is none. */
-static struct word field(const struct json_tree *t, const char *name, enum json_type type)
-{
-	uint32_t at = json_tree_find(t, 0, name);
-
-	if (!at || t->nodes[at].type != type)
-		return (struct word){ "", 0 };
-	return (struct word){ t->nodes[at].text, t->nodes[at].len };
-}
-
 static const char *decode_fields(const struct json_tree *t, bool is_role, struct access_keys *ret)
 {
-	struct word version = field(t, "Version", JSON_NUMBER);
-	struct word expiration = field(t, "Expiration", JSON_STRING);
+	struct word version = json_tree_field(t, "Version", JSON_NUMBER);
+	struct word expiration = json_tree_field(t, "Expiration", JSON_STRING);
 
 	*ret = (struct access_keys){ .expires_ms = INT64_MAX };
 	if (!is_role && (version.len != 1 || *version.text != '1'))
 		return "Version is not 1";
-	if (copy(field(t, "AccessKeyId", JSON_STRING), ret->id) ||
-	    copy(field(t, "SecretAccessKey", JSON_STRING), ret->secret))
+	if (copy(json_tree_field(t, "AccessKeyId", JSON_STRING), ret->id) ||
+	    copy(json_tree_field(t, "SecretAccessKey", JSON_STRING), ret->secret))
 		return "AccessKeyId or SecretAccessKey is missing";
-	if (copy(field(t, is_role ? "Token" : "SessionToken", JSON_STRING), ret->token) == -ERANGE)
+	if (copy(json_tree_field(t, is_role ? "Token" : "SessionToken", JSON_STRING), ret->token) ==
+	    -ERANGE)
 		return "SessionToken is too long";
 	if (expiration.len && rfc3339_decode(expiration.text, expiration.len, &ret->expires_ms))
 		return "Expiration is not an RFC 3339 time";
@@ -128,8 +119,7 @@ static const char *decode_fields(const struct json_tree *t, bool is_role, struct
 static const char *decode_keys(const struct buf *text, bool is_role, struct access_keys *ret)
 {
 	const char *why = "the output is not a JSON object";
-	struct word all =
-		word_skip_bom((struct word){ text->len ? (char *)text->data : "", text->len });
+	struct word all = word_skip_bom(word_of_buf(text));
 	char sentence[SENTENCE_MAX];
 	struct json_tree t = { 0 };
 

@@ -13,13 +13,13 @@
 #include "programs/bucket/client/client.h"
 
 #include "lib/io/priority.h"
+#include "lib/io/thread.h"
+#include "lib/io/transfer.h"
 #include "programs/bucket/client/process.h"
-#include "programs/bucket/client/transfer.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <semaphore.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -219,19 +219,14 @@ static void lane_fini(struct lane *l)
 
 static void lane_start(struct lane *l, struct bucket_req *req)
 {
-	sigset_t all, before;
 
 	l->req = req;
 	/* realloc() stays in a block's arena. Starting the buffer here keeps each lane from
 	 * growing an arena of its own. */
 	if (returns_data(req) && !req->data.cap && buf_reserve(&req->data, 1))
 		buf_reset(&req->data);
-	if (!l->has_thread) {
-		sigfillset(&all);
-		pthread_sigmask(SIG_SETMASK, &all, &before);
-		l->has_thread = !pthread_create(&l->thread, NULL, run_lane, l);
-		pthread_sigmask(SIG_SETMASK, &before, NULL);
-	}
+	if (!l->has_thread)
+		l->has_thread = !thread_start(&l->thread, run_lane, l);
 	if (l->has_thread) {
 		sem_post(&l->wake);
 	} else {

@@ -1,7 +1,7 @@
 #include "programs/bucket/client/process.h"
 
 #include "lib/io/beside.h"
-#include "programs/bucket/client/transfer.h"
+#include "lib/io/transfer.h"
 
 #include <errno.h>
 #include <inttypes.h>

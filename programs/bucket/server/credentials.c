@@ -1,13 +1,12 @@
 #include "programs/bucket/server/credentials.h"
 
+#include "lib/base/clock.h"
+#include "lib/io/transfer.h"
 #include "programs/bucket/server/roles.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <pwd.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -55,33 +54,13 @@ void credentials_init(struct credentials *c, const struct bucket_settings *setti
 	}
 }
 
-static int read_all(int fd, int64_t until_ms, struct buf *text)
-{
-	struct pollfd pfd = { .fd = fd, .events = POLLIN };
-
-	while (text->len <= TEXT_MAX) {
-		int64_t left_ms = until_ms - job_mono_ms();
-		ssize_t len;
-
-		if (left_ms <= 0 || !poll(&pfd, 1, (int)left_ms))
-			return -ETIMEDOUT;
-		if (buf_reserve(text, 4096))
-			return -ENOMEM;
-		len = read(fd, text->data + text->len, 4096);
-		if (len <= 0)
-			return len ? -errno : 0;
-		text->len += (size_t)len;
-	}
-	return -EFBIG;
-}
-
 int credentials_read_file(const struct credentials *c, const char *path, struct buf *text)
 {
 	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC), r;
 
 	if (fd < 0)
 		return -errno;
-	r = read_all(fd, job_mono_ms() + c->timeout_ms, text);
+	r = transfer_read_all(fd, TEXT_MAX, clock_read_ms(CLOCK_MONOTONIC) + c->timeout_ms, text);
 	close(fd);
 	return r;
 }
@@ -109,52 +88,6 @@ bool credentials_setting(const struct credentials *c, const char *name, char ret
 
 /* ---- credential_process ---- */
 
-/* The program's standard error could contain secrets, so it does not go to the broker's log. */
-static int spawn(char **argv, int out, pid_t *ret)
-{
-	posix_spawn_file_actions_t actions;
-	int r = posix_spawn_file_actions_init(&actions);
-
-	if (r)
-		return -r;
-	r = posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
-	if (!r)
-		r = posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDWR, 0);
-	if (!r)
-		r = posix_spawn_file_actions_adddup2(&actions, 0, STDERR_FILENO);
-	if (!r)
-		r = posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-	if (!r)
-		r = posix_spawnp(ret, argv[0], &actions, NULL, argv, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	return -r;
-}
-
-static int run(const struct credentials *c, char **argv, struct buf *out, int *ret_status)
-{
-	int64_t until_ms = job_mono_ms() + c->timeout_ms;
-	pid_t pid = 0;
-	int fds[2], r;
-
-	if (pipe2(fds, O_CLOEXEC))
-		return -errno;
-	r = spawn(argv, fds[1], &pid);
-	close(fds[1]);
-	if (r) {
-		close(fds[0]);
-		return r;
-	}
-	r = read_all(fds[0], until_ms, out);
-	close(fds[0]);
-	while (!r && !waitpid(pid, ret_status, WNOHANG))
-		r = poll(NULL, 0, 2) || job_mono_ms() < until_ms ? 0 : -ETIMEDOUT;
-	if (r) {
-		kill(pid, SIGKILL);
-		waitpid(pid, NULL, 0);
-	}
-	return r;
-}
-
 /* The messages name only the program, because its arguments may be secret. */
 static int ask_process(const struct credentials *c, const char *command, struct job *j,
 		       struct access_keys *ret)
@@ -170,7 +103,9 @@ static int ask_process(const struct credentials *c, const char *command, struct 
 				"credential_process has unbalanced quotes or shell syntax; it must "
 				"be a program and its arguments");
 	}
-	r = run(c, words.we_wordv, &out, &status);
+	/* The program's standard error could contain secrets, so it is not logged. */
+	r = transfer_run(words.we_wordv, false, TEXT_MAX,
+			 clock_read_ms(CLOCK_MONOTONIC) + c->timeout_ms, &out, &status);
 	why = r ? strerror(-r) : profile_decode_process(&out, ret);
 	if (!r && status)
 		r = job_fail(j, -EACCES, "credential_process %s %s %d; run it to see its message",

@@ -11,6 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "lib/base/clock.h"
+#include "lib/base/sort.h"
+
 /* Objects bypass the permissions of their topics, so other users get no access. */
 #define FILE_MODE 0660
 #define DIRECTORY_MODE 0770
@@ -36,13 +39,6 @@ static int sync_directory(int fd)
 static int make_directory(int at, const char *name)
 {
 	return mkdirat(at, name, DIRECTORY_MODE) && errno != EEXIST ? -errno : sync_directory(at);
-}
-
-static const char *base_name(const char *key)
-{
-	const char *slash = strrchr(key, '/');
-
-	return slash ? slash + 1 : key;
 }
 
 /* Opens the directory that contains the key. */
@@ -98,7 +94,7 @@ static int get(int root, struct job *j)
 
 	if (dir < 0)
 		return dir;
-	fd = openat(dir, base_name(j->request.key), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	fd = openat(dir, basename(j->request.key), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	r = fd < 0 ? -errno : read_range(fd, j);
 	if (fd >= 0)
 		close(fd);
@@ -110,7 +106,7 @@ static int get(int root, struct job *j)
 
 static void remove_stale_files(struct directory *d, int temporary)
 {
-	int64_t now_ms = job_mono_ms();
+	int64_t now_ms = clock_read_ms(CLOCK_MONOTONIC);
 	const struct dirent *e;
 	struct stat st;
 	DIR *dir;
@@ -161,7 +157,7 @@ static int publish(int root, int temporary, const char *name, const char *key)
 		r = dir;
 		if (dir < 0)
 			continue;
-		r = renameat(temporary, name, dir, base_name(key)) ? -errno : sync_directory(dir);
+		r = renameat(temporary, name, dir, basename(key)) ? -errno : sync_directory(dir);
 		close(dir);
 	}
 	return r;
@@ -199,7 +195,7 @@ static int delete_object(int root, const char *key)
 
 	if (dir < 0)
 		return dir == -ENOENT ? 0 : dir;
-	r = unlinkat(dir, base_name(key), 0) ? -errno : sync_directory(dir);
+	r = unlinkat(dir, basename(key), 0) ? -errno : sync_directory(dir);
 	close(dir);
 	if (r && r != -ENOENT && r != -EISDIR)
 		return r;
@@ -254,11 +250,6 @@ static int read_names(struct listing *l, DIR *dir, size_t path_len, struct buf *
 	}
 }
 
-static int compare_names(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* Returns the names in byte order, followed by NULL. */
 static char **sort_names(const struct buf *names)
 {
@@ -272,7 +263,7 @@ static char **sort_names(const struct buf *names)
 		return NULL;
 	for (size_t i = 0, pos = 0; i < cnt; pos += strlen(sorted[i++]) + 1)
 		sorted[i] = (char *)names->data + pos;
-	qsort(sorted, cnt, sizeof(*sorted), compare_names);
+	qsort(sorted, cnt, sizeof(*sorted), order_str);
 	return sorted;
 }
 
@@ -321,7 +312,7 @@ static int list(int root, struct job *j)
 	struct listing l = { .job = j };
 
 	snprintf(l.path, sizeof(l.path), "%s", prefix);
-	return walk(&l, open_parent(root, prefix, false), (size_t)(base_name(prefix) - prefix));
+	return walk(&l, open_parent(root, prefix, false), (size_t)(basename(prefix) - prefix));
 }
 
 /* ---- Requests ---- */

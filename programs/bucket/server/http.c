@@ -1,5 +1,6 @@
 #include "programs/bucket/server/http.h"
 
+#include "lib/base/clock.h"
 #include "lib/io/bundle.h"
 
 #include <curl/curl.h>
@@ -133,7 +134,7 @@ static int explain(const struct http_session *s, struct job *j, const struct htt
 
 static int drive(struct http_session *s, struct job *j, struct http_exchange *x)
 {
-	int64_t progress_ms = job_mono_ms();
+	int64_t progress_ms = clock_read_ms(CLOCK_MONOTONIC);
 	curl_off_t moved = 0;
 
 	for (;;) {
@@ -150,9 +151,9 @@ static int drive(struct http_session *s, struct job *j, struct http_exchange *x)
 		curl_easy_getinfo(s->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
 		if (sent + (curl_off_t)x->response.len != moved) {
 			moved = sent + (curl_off_t)x->response.len;
-			progress_ms = job_mono_ms();
+			progress_ms = clock_read_ms(CLOCK_MONOTONIC);
 		}
-		if (job_mono_ms() - progress_ms >= x->stall_ms)
+		if (clock_read_ms(CLOCK_MONOTONIC) - progress_ms >= x->stall_ms)
 			return job_fail(j, -EAGAIN, "no response from %s for %lld ms", x->origin,
 					(long long)x->stall_ms);
 		if (curl_multi_poll(s->multi, &client, 1, POLL_MS, NULL))

@@ -4,7 +4,6 @@
 
 #include <poll.h>
 #include <stdio.h>
-#include <time.h>
 
 static_assert(SENTENCE_MAX <= BUCKET_WHY_LEN, "a sentence fits into a response");
 
@@ -25,12 +24,4 @@ bool job_is_cancelled(const struct job *j, int wait_ms)
 	struct pollfd pfd = { .fd = j->fd, .events = POLLIN };
 
 	return poll(&pfd, 1, wait_ms) > 0;
-}
-
-int64_t job_mono_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000LL + ts.tv_nsec / 1000000;
 }

@@ -15,7 +15,5 @@ struct job {
 int job_fail(struct job *j, int err, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* Waits for wait_ms, or until the client cancels the request. Returns whether it has. */
 bool job_is_cancelled(const struct job *j, int wait_ms);
-/* Reads CLOCK_MONOTONIC. */
-int64_t job_mono_ms(void);
 
 #endif

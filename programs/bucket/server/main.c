@@ -5,7 +5,7 @@
  */
 #include "lib/io/bundle.h"
 #include "lib/io/priority.h"
-#include "programs/bucket/client/transfer.h"
+#include "lib/io/transfer.h"
 #include "programs/bucket/core/settings.h"
 #include "programs/bucket/server/directory.h"
 #include "programs/bucket/server/s3.h"

@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #define RESPONSE_MAX (64U * 1024U)
 #define URL_LEN 2048
@@ -84,9 +83,7 @@ static int perform(struct asking *a, const char *method, const char *base, const
 
 static struct word trimmed(const struct buf *text)
 {
-	struct word w = { text->len ? (const char *)text->data : "", text->len };
-
-	return word_trim(word_skip_bom(w), WORD_SPACES);
+	return word_trim(word_skip_bom(word_of_buf(text)), WORD_SPACES);
 }
 
 static int read_token(const struct credentials *c, const char *path, struct job *j, struct buf *ret)

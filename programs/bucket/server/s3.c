@@ -1,5 +1,6 @@
 #include "programs/bucket/server/s3.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/time/backoff.h"
 
 #include <errno.h>
@@ -266,7 +267,7 @@ static int on_response(struct s3_call *c)
 static int perform_with_retries(struct s3_call *c)
 {
 	struct job *j = c->job;
-	int64_t until_ms = job_mono_ms() + c->s3->settings.timeout_ms;
+	int64_t until_ms = clock_read_ms(CLOCK_MONOTONIC) + c->s3->settings.timeout_ms;
 	unsigned retry_cnt = 0;
 	bool has_renewed = false;
 
@@ -287,7 +288,7 @@ static int perform_with_retries(struct s3_call *c)
 			has_renewed = true;
 		} else if (r != -EAGAIN) {
 			return r == -EKEYEXPIRED ? -EACCES : r;
-		} else if (job_mono_ms() >= until_ms ||
+		} else if (clock_read_ms(CLOCK_MONOTONIC) >= until_ms ||
 			   (j->request.is_probe && j->response.attempts >= PROBE_ATTEMPT_CNT)) {
 			return -EHOSTUNREACH;
 		}
@@ -295,7 +296,7 @@ static int perform_with_retries(struct s3_call *c)
 		/* The jitter keeps throttled clients from retrying together. */
 		if (getrandom(&jitter, sizeof(jitter), GRND_NONBLOCK) == sizeof(jitter))
 			wait_ms -= jitter % (wait_ms / 2 + 1);
-		wait_ms = MIN(wait_ms, until_ms - job_mono_ms());
+		wait_ms = MIN(wait_ms, until_ms - clock_read_ms(CLOCK_MONOTONIC));
 		if (job_is_cancelled(j, (int)MAX(wait_ms, 0)))
 			return -ECANCELED;
 		j->response.failures++;

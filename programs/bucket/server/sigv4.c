@@ -5,15 +5,11 @@
 #include <openssl/hmac.h>
 #include <stdio.h>
 
+#include "lib/base/hex.h"
+
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define SHA256_LEN 32
 #define MD5_LEN 16
-
-static void to_hex(const uint8_t hash[SHA256_LEN], char ret[2 * SHA256_LEN + 1])
-{
-	for (size_t i = 0; i < SHA256_LEN; i++)
-		snprintf(ret + 2 * i, 3, "%02x", hash[i]);
-}
 
 static bool sha256_hex(const struct buf *b, char ret[2 * SHA256_LEN + 1])
 {
@@ -21,7 +17,7 @@ static bool sha256_hex(const struct buf *b, char ret[2 * SHA256_LEN + 1])
 
 	if (!EVP_Digest(b->data, b->len, hash, NULL, EVP_sha256(), NULL))
 		return false;
-	to_hex(hash, ret);
+	hex_put(hash, SHA256_LEN, ret);
 	return true;
 }
 
@@ -49,7 +45,7 @@ static bool sign(const char *secret, const char *const steps[5], char ret[2 * SH
 			return false;
 		memcpy(key, mac, SHA256_LEN);
 	}
-	to_hex(mac, ret);
+	hex_put(mac, SHA256_LEN, ret);
 	return true;
 }
 

@@ -27,7 +27,7 @@ bool call_sign_in_get(struct request *q, struct answer *a)
 		return refuse_http(&q->refusal, 503, "%s", why);
 	settings = provider_policy(q->http->provider)->oidc;
 	buf_put_str(&a->body, "{\"provider\":{\"url\":");
-	word_put((struct word){ (const char *)url.data, url.len }, &a->body);
+	word_put(word_of_buf(&url), &a->body);
 	buf_put_str(&a->body, ",\"client_id\":");
 	word_put(word_of(client_id(q)), &a->body);
 	buf_put_str(&a->body, ",\"scope\":");
@@ -45,10 +45,9 @@ bool call_sign_in_get(struct request *q, struct answer *a)
 /* Returns a copy of the member, or NULL unless it is a string. */
 static char *copy_member(const struct json_tree *t, const char *name)
 {
-	uint32_t at = json_tree_find(t, 0, name);
+	struct word value = json_tree_field(t, name, JSON_STRING);
 
-	return at && t->nodes[at].type == JSON_STRING ? strndup(t->nodes[at].text, t->nodes[at].len)
-						      : NULL;
+	return value.text ? strndup(value.text, value.len) : NULL;
 }
 
 /* Only these two grants are passed on. With others, anyone could use the client's secret. */

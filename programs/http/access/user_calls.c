@@ -1,12 +1,12 @@
 /* Endpoints for cluster/users, and the one that describes the caller. */
 #include "lib/base/anonymous.h"
+#include "lib/base/hex.h"
+#include "lib/base/word_parse.h"
 #include "programs/client/usage.h"
 #include "programs/http/access/table.h"
 #include "programs/http/calls.h"
 #include "raft/metadata/access/user_change.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -28,13 +28,8 @@ static bool put_user(struct word line, struct buf *out)
 		   (unsigned long long)word_uint(text_value(line, "gid")), (int)groups.len,
 		   groups.text);
 	for (rest = text_value(line, "credentials"); rest.len;) {
-		const char *comma = memchr(rest.text, ',', rest.len);
-		size_t len = comma ? (size_t)(comma - rest.text) : rest.len;
-
-		word_put((struct word){ rest.text, len }, out);
-		buf_put_str(out, comma ? "," : "");
-		len += comma != NULL;
-		rest = (struct word){ rest.text + len, rest.len - len };
+		word_put(word_take_item(&rest, ','), out);
+		buf_put_str(out, rest.len ? "," : "");
 	}
 	buf_put_u8(out, ']');
 	return true;
@@ -157,8 +152,7 @@ static bool make_token(char ret[2 * TOKEN_BYTES + 1], struct refusal *r)
 
 	if (getrandom(random, sizeof(random), 0) != sizeof(random))
 		return refuse_http(r, 500, "cannot get random bytes for a token");
-	for (size_t i = 0; i < sizeof(random); i++)
-		snprintf(ret + 2 * i, 3, "%02x", random[i]);
+	hex_put(random, sizeof(random), ret);
 	return true;
 }
 

@@ -1,4 +1,5 @@
 /* Evaluates a parsed filter on the JSON text of a message, without building a tree. */
+#include "lib/schema/decimal.h"
 #include "programs/http/filter/filter_impl.h"
 
 #include <errno.h>
@@ -25,16 +26,9 @@ static struct word bytes_of(struct match *m, const struct scan_value *v)
 	buf_reset(&m->decoded);
 	scan_decode(v, &m->decoded);
 	if (!buf_err(&m->decoded))
-		return (struct word){ (const char *)m->decoded.data, m->decoded.len };
+		return word_of_buf(&m->decoded);
 	m->err = -ENOMEM;
 	return (struct word){ "", 0 };
-}
-
-static int compare_bytes(struct word a, struct word b)
-{
-	int order = memcmp(a.text, b.text, MIN(a.len, b.len));
-
-	return order ? order : (a.len > b.len) - (a.len < b.len);
 }
 
 /* ---- Text search ---- */
@@ -92,69 +86,14 @@ static bool contains(struct match *m, const struct filter_node *n, struct scan_v
 
 /* ---- Numbers ---- */
 
-/* A number as 0.DIGITS times 10 to the power of exponent. Doubles would round 64-bit IDs. */
-struct decimal {
-	int sign;
-	const char *digits, *end; /* starts with a digit other than 0, and may contain the point */
-	int64_t exponent;
-};
-
-static struct decimal decimal_of(struct word number)
-{
-	const char *p = number.text + (*number.text == '-'), *end = number.text + number.len;
-	struct decimal d = { .sign = *number.text == '-' ? -1 : 1 };
-	bool is_fraction = false, is_negative = false;
-	int64_t power = 0;
-
-	for (; p < end && (*p | 0x20) != 'e'; p++) {
-		if (*p == '.')
-			is_fraction = true;
-		else if (!d.digits && *p == '0')
-			d.exponent -= is_fraction;
-		else
-			d.exponent += !is_fraction;
-		if (!d.digits && *p > '0')
-			d.digits = p;
-	}
-	d.end = p;
-	for (; p < end; p++) {
-		is_negative |= *p == '-';
-		if (*p >= '0' && *p <= '9')
-			power = MIN(power * 10 + (*p - '0'), INT64_MAX / 100);
-	}
-	d.exponent += is_negative ? -power : power;
-	d.sign = d.digits ? d.sign : 0;
-	return d;
-}
-
-static int next_digit(struct decimal *d)
-{
-	if (d->digits < d->end && *d->digits == '.')
-		d->digits++;
-	return d->digits < d->end ? *d->digits++ : '0';
-}
-
+/* Doubles would round 64-bit IDs. */
 static int compare_numbers(struct word left, struct word right)
 {
-	struct decimal a = decimal_of(left), b = decimal_of(right);
-	int order = 0;
+	struct decimal a, b;
 
-	if (a.sign != b.sign || !a.sign)
-		return a.sign - b.sign;
-	if (a.exponent != b.exponent)
-		return a.exponent > b.exponent ? a.sign : -a.sign;
-	while (!order && (a.digits < a.end || b.digits < b.end))
-		order = next_digit(&a) - next_digit(&b);
-	return order * a.sign;
-}
-
-static bool is_number(struct word text)
-{
-	struct scan_value v;
-	struct scan s;
-
-	scan_init(&s, text.text, text.len);
-	return scan_value(&s, &v) && v.type == SCAN_NUMBER && v.len == text.len;
+	decimal_get(left.text, left.len, &a);
+	decimal_get(right.text, right.len, &b);
+	return decimal_compare(&a, &b);
 }
 
 /* ---- Conditions ---- */
@@ -178,10 +117,10 @@ static bool test_value(struct match *m, const struct filter_node *n, const struc
 		return contains(m, n, *v);
 	found = bytes_of(m, v);
 	/* Keys, headers and some decoded numbers are strings. */
-	if (n->type == SCAN_NUMBER && is_number(found))
+	if (n->type == SCAN_NUMBER && scan_is_number(found.text, found.len))
 		order = compare_numbers(found, literal);
 	else if (n->type == v->type || is_key_text(n, v))
-		order = compare_bytes(found, literal);
+		order = word_compare(found, literal);
 	else
 		return n->op == FILTER_NE;
 	if (!order)
@@ -193,9 +132,8 @@ static bool test_value(struct match *m, const struct filter_node *n, const struc
 
 static bool is_step(struct match *m, const struct filter_step *step, const struct scan_value *name)
 {
-	return step->kind == STEP_ANY ||
-	       (step->kind == STEP_NAME && name->type == SCAN_STRING &&
-		!compare_bytes(bytes_of(m, name), text_of(m, step->name)));
+	return step->kind == STEP_ANY || (step->kind == STEP_NAME && name->type == SCAN_STRING &&
+					  !word_compare(bytes_of(m, name), text_of(m, step->name)));
 }
 
 static bool test_path(struct match *m, const struct filter_node *n, unsigned at,

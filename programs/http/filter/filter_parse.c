@@ -68,7 +68,7 @@ static struct filter_text add_string(struct parser *p, const struct scan_value *
 	size_t pos = texts->len;
 
 	scan_decode(v, is_lower ? &decoded : texts);
-	filter_put_lower(p->f, (struct word){ (const char *)decoded.data, decoded.len }, texts);
+	filter_put_lower(p->f, word_of_buf(&decoded), texts);
 	if (buf_err(&decoded))
 		texts->err = buf_err(&decoded);
 	buf_fini(&decoded);

@@ -99,31 +99,25 @@ bool call_link_status(struct request *q, struct answer *a)
 
 /* ---- Changes ---- */
 
-/* Parses a body into lines for the config file, and a NUL-terminated name unless that is NULL. */
-static bool parse_request(struct request *q, struct buf *name, struct buf *config)
+/* Parses a body into a NUL-terminated name, and lines for the config file. */
+static bool parse_new_link(struct request *q, struct buf *name, struct buf *config)
 {
-	struct scan_value member, value;
+	struct scan_value member;
 	struct scan s;
 
 	scan_init(&s, q->body.data, q->body.len);
 	for (scan_open(&s, '{'); scan_member(&s, &member);) {
-		if (scan_is(&member, "config")) {
+		if (scan_is(&member, "config"))
 			text_take_settings(&s, config);
-		} else if (!name || !scan_is(&member, "name")) {
-			scan_fail(&s, name ? "unknown field; expected name or config"
-					   : "unknown field; expected config");
-		} else if (scan_value(&s, &value) && value.type == SCAN_STRING) {
-			buf_reset(name);
-			scan_decode(&value, name);
-		} else {
-			scan_fail(&s, "name must be a string");
-		}
+		else if (scan_is(&member, "name"))
+			scan_text(&s, "name must be a string", name);
+		else
+			scan_fail(&s, "unknown field; expected name or config");
 	}
 	if (!scan_end(&s))
 		return refuse_http(&q->refusal, 400, "invalid request body: %s", s.why);
-	if (name)
-		buf_put_u8(name, 0);
-	if (buf_err(config) || (name && buf_err(name)))
+	buf_put_u8(name, 0);
+	if (buf_err(config) || buf_err(name))
 		return refuse(&q->refusal, ENOMEM, "not enough memory for the settings");
 	return true;
 }
@@ -147,9 +141,7 @@ static bool write_config(struct request *q, const char *name, const struct buf *
 
 	buf_put_str(&text, q->user ? "" : ANONYMOUS_LINE);
 	buf_put(&text, config->data, config->len);
-	good = buf_err(&text)
-		       ? refuse(&q->refusal, ENOMEM, "not enough memory for the settings")
-		       : mount_write(&q->http->mount, &text, &q->refusal, "links/%s/config", name);
+	good = mount_write(&q->http->mount, &text, &q->refusal, "links/%s/config", name);
 	buf_fini(&text);
 	return good;
 }
@@ -170,7 +162,7 @@ static bool configure_new(struct request *q, const char *name, const struct buf 
 bool call_link_make(struct request *q, struct answer *a)
 {
 	struct buf name = { 0 }, config = { 0 };
-	bool good = parse_request(q, &name, &config) && check_name(q, &name);
+	bool good = parse_new_link(q, &name, &config) && check_name(q, &name);
 	const char *text = (const char *)name.data;
 
 	good = good && mount_mkdir(&q->http->mount, &q->refusal, "links/%s", text) &&
@@ -185,12 +177,9 @@ bool call_link_make(struct request *q, struct answer *a)
 bool call_link_change(struct request *q, struct answer *a)
 {
 	struct buf config = { 0 };
-	bool good = parse_request(q, NULL, &config);
+	bool good = settings_parse_change(q, &config) && write_config(q, q->name, &config) &&
+		    (put_link(q, q->name, &a->body) || refusal_set_done(&q->refusal));
 
-	if (good && !config.len)
-		good = refuse_http(&q->refusal, 400, "the request body contains no settings");
-	good = good && write_config(q, q->name, &config) &&
-	       (put_link(q, q->name, &a->body) || refusal_set_done(&q->refusal));
 	buf_fini(&config);
 	return good;
 }

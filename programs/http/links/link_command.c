@@ -137,7 +137,7 @@ bool call_link_report(struct request *q, struct answer *a)
 	bool good = mount_read(&q->http->mount, &text, &q->refusal, "links/%s/report", q->name);
 
 	buf_put_str(&a->body, "{\"report\":");
-	word_put((struct word){ text.len ? (const char *)text.data : "", text.len }, &a->body);
+	word_put(word_of_buf(&text), &a->body);
 	buf_put_str(&a->body, "}\n");
 	buf_fini(&text);
 	return good;
@@ -176,8 +176,6 @@ bool call_link_command(struct request *q, struct answer *a)
 		buf_put(&line, c.topics.data, c.topics.len);
 		buf_put_str(&line, c.applies ? " apply\n" : "\n");
 	}
-	if (good && buf_err(&line))
-		good = refuse(&q->refusal, ENOMEM, "not enough memory for the command");
 	good = good && write_command(q, &line);
 	if (good && has_report(c.command))
 		good = call_link_report(q, a) || refusal_set_done(&q->refusal);

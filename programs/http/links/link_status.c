@@ -32,15 +32,6 @@ static bool next_field(struct word *line, struct field *ret)
 	return true;
 }
 
-static bool is_number(struct word w)
-{
-	struct scan_value value;
-	struct scan s;
-
-	scan_init(&s, w.text, w.len);
-	return scan_value(&s, &value) && value.type == SCAN_NUMBER && scan_end(&s);
-}
-
 /* A name or a cluster ID may look like a number. */
 static bool is_text(struct word name)
 {
@@ -51,7 +42,7 @@ static void put_value(const struct field *f, struct buf *out)
 {
 	if (!f->value.len)
 		buf_put_str(out, "null");
-	else if (f->is_quoted || (!is_text(f->name) && is_number(f->value)))
+	else if (f->is_quoted || (!is_text(f->name) && scan_is_number(f->value.text, f->value.len)))
 		buf_put(out, f->value.text, f->value.len);
 	else
 		word_put(f->value, out);
@@ -82,11 +73,6 @@ struct totals {
 	} states[STATES_MAX];
 };
 
-static bool is_same(struct word a, struct word b)
-{
-	return a.len == b.len && (!a.len || !memcmp(a.text, b.text, a.len));
-}
-
 /* Durations have no sign and a fixed number of decimals, so a longer one is larger. */
 static void keep_larger(struct word *max, struct word w)
 {
@@ -98,7 +84,7 @@ static void keep_larger(struct word *max, struct word w)
 static void count_state(struct totals *t, struct word state)
 {
 	for (unsigned i = 0; i < STATES_MAX; i++) {
-		if (t->states[i].cnt && !is_same(t->states[i].name, state))
+		if (t->states[i].cnt && word_compare(t->states[i].name, state))
 			continue;
 		t->states[i].name = state;
 		t->states[i].cnt++;
@@ -114,7 +100,7 @@ static void add_line(struct totals *t, struct word line)
 		if (!f.value.len)
 			continue;
 		if (word_is(f.name, "topic")) {
-			t->topics += !is_same(t->topic, f.value);
+			t->topics += word_compare(t->topic, f.value) != 0;
 			t->topic = f.value;
 		} else if (word_is(f.name, "partition")) {
 			t->partitions++;

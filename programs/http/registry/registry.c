@@ -1,12 +1,13 @@
 #include "programs/http/registry/registry.h"
 
 #include "lib/base/limits.h"
+#include "lib/base/sort.h"
+#include "lib/base/word_parse.h"
 #include "programs/http/calls.h"
 
 #include "lib/record/json_text.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* The pairs of key and value in one search by metadata. */
@@ -52,18 +53,12 @@ bool registry_is_of(const struct registered *s, const char *subject)
 
 bool registry_refers_to(const struct registered *from, const char *subject, uint64_t version)
 {
-	size_t len = strlen(subject);
-
 	for (struct word rest = from->references; rest.len;) {
-		const char *comma = memchr(rest.text, ',', rest.len);
-		size_t one = comma ? (size_t)(comma - rest.text) : rest.len;
+		struct word one = word_take_item(&rest, ',');
 
-		if (one > len && !memcmp(rest.text, subject, len) && rest.text[len] == '/' &&
-		    (!version ||
-		     word_uint((struct word){ rest.text + len + 1, one - len - 1 }) == version))
+		if (word_take_prefix(&one, subject) && word_take_prefix(&one, "/") &&
+		    (!version || word_uint(one) == version))
 			return true;
-		one += comma != NULL;
-		rest = (struct word){ rest.text + one, rest.len - one };
 	}
 	return false;
 }
@@ -85,15 +80,10 @@ bool registry_read_deleted(struct request *q, struct buf *list)
  * final. */
 static bool is_current(struct request *q)
 {
-	struct word line;
-	struct buf text;
-	size_t pos = 0;
-	bool good;
+	struct buf text = { 0 };
+	bool good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/controller");
 
-	buf_init(&text);
-	good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/controller");
-	if (good && text_line(&text, &pos, &line) &&
-	    word_is(text_value(line, "state"), "rejoining"))
+	if (good && word_is(text_value(text_first_line(&text), "state"), "rejoining"))
 		good = refuse(&q->refusal, EHOSTUNREACH,
 			      "the broker has not rejoined the quorum, so its schemas may be out "
 			      "of date");
@@ -113,12 +103,10 @@ bool registry_read_live(struct request *q, struct buf *list)
 static int compare(const void *a, const void *b)
 {
 	const struct registered *x = a, *y = b;
-	int order = memcmp(x->subject.text, y->subject.text, MIN(x->subject.len, y->subject.len));
+	int order = word_compare(x->subject, y->subject);
 
 	if (order)
 		return order;
-	if (x->subject.len != y->subject.len)
-		return x->subject.len < y->subject.len ? -1 : 1;
 	if (x->version != y->version)
 		return x->version < y->version ? -1 : 1;
 	return (x->serial - 1 < y->serial - 1) - (x->serial - 1 > y->serial - 1);
@@ -374,8 +362,7 @@ static bool has_prefix(const struct request *q, struct word subject)
 	char room[TOPIC_NAME_MAX];
 
 	/* ":*:" selects all contexts, and there is only one. */
-	if (prefix.len >= 3 && !memcmp(prefix.text, ":*:", 3))
-		prefix = (struct word){ prefix.text + 3, prefix.len - 3 };
+	word_take_prefix(&prefix, ":*:");
 	subject = plain_subject(subject, room);
 	return !prefix.len ||
 	       (subject.len >= prefix.len && !memcmp(subject.text, prefix.text, prefix.len));
@@ -456,13 +443,6 @@ bool call_schema_list(struct request *q, struct answer *a)
 	return good;
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
 /* Lists the ids of the live schemas that reference a version. */
 bool call_version_referrers(struct request *q, struct answer *a)
 {
@@ -478,8 +458,7 @@ bool call_version_referrers(struct request *q, struct answer *a)
 			buf_put(&found, &s.id, sizeof(s.id));
 	ids = (uint64_t *)(void *)found.data;
 	cnt = found.len / sizeof(*ids);
-	if (cnt)
-		qsort(ids, cnt, sizeof(*ids), compare_ids);
+	buf_sort(&found, sizeof(*ids), order_u64);
 	for (size_t i = 0; i < cnt; i++)
 		if ((!i || ids[i] != ids[i - 1]) && page_takes(&page, &a->body))
 			buf_printf(&a->body, "%llu", (unsigned long long)ids[i]);
@@ -534,16 +513,13 @@ static bool enter_first(struct scan *s, const char *name)
 static bool has_property(const struct buf *line, const char *key, const char *wanted)
 {
 	size_t start = MIN(strlen("contract "), line->len);
-	struct scan_value name, value;
+	struct scan_value value;
 	struct scan s;
 
 	scan_init(&s, line->len ? line->data + start : line->data, line->len - start);
 	if (!enter_first(&s, "metadata") || !enter_first(&s, "properties") || !scan_open(&s, '{'))
 		return false;
-	while (scan_member(&s, &name) && scan_value(&s, &value))
-		if (scan_is(&name, key))
-			return wanted && scan_is(&value, wanted);
-	return false;
+	return wanted && scan_find(&s, key) && scan_value(&s, &value) && scan_is(&value, wanted);
 }
 
 static bool has_properties(const struct request *q, const struct buf *line)

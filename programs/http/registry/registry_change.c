@@ -6,11 +6,9 @@
 #include "programs/http/registry/registry_sent.h"
 
 #include "lib/base/limits.h"
-#include "lib/base/name.h"
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* Attempts per registration. Other clients may register versions of the subject concurrently. */
 #define ATTEMPTS_MAX 20U

@@ -78,10 +78,6 @@ static bool write_config(struct request *q, const struct buf *text, enum registr
 	const struct mount *m = &q->http->mount;
 	bool is_new = false;
 
-	if (buf_err(text)) {
-		refuse(&q->refusal, ENOMEM, "not enough memory for the settings");
-		return registry_refuse(q, 0);
-	}
 	if (*q->name && !registry_create_subject(q, &is_new))
 		return false;
 	if (*q->name ? mount_make(m, text, &q->refusal, "schemas/%s/config", q->name)

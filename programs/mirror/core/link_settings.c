@@ -3,8 +3,6 @@
 #include "lib/base/word_parse.h"
 #include "programs/mirror/core/name_filter.h"
 
-#include <errno.h>
-
 #define TOPIC_PREFIX "topic."
 #define LIST_MAX 16384
 #define TEXT_MAX 1024

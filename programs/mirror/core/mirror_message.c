@@ -68,25 +68,11 @@ int64_t mirror_message_get(const void *data, size_t len, struct mirror_message *
 	return (int64_t)c.pos;
 }
 
-static void put_word(struct buf *out, struct word w)
-{
-	buf_put_le32(out, (uint32_t)w.len);
-	buf_put(out, w.text, w.len);
-}
-
-static struct word get_word(struct cursor *c)
-{
-	size_t len = cur_get_le32(c);
-	const char *text = cur_get(c, len);
-
-	return c->err ? word_of("") : (struct word){ text, len };
-}
-
 void mirror_row_put(struct buf *out, const struct mirror_row *row)
 {
-	put_word(out, row->name);
-	put_word(out, row->key);
-	put_word(out, row->text);
+	buf_put_word32(out, row->name);
+	buf_put_word32(out, row->key);
+	buf_put_word32(out, row->text);
 	buf_put(out, row->id, sizeof(row->id));
 	buf_put_le32(out, (uint32_t)row->partition);
 	buf_put_le32(out, (uint32_t)row->error);
@@ -101,9 +87,9 @@ bool mirror_row_next(struct cursor *c, struct mirror_row *ret)
 
 	if (!cur_left(c))
 		return false;
-	row.name = get_word(c);
-	row.key = get_word(c);
-	row.text = get_word(c);
+	row.name = cur_get_word(c, cur_get_le32(c));
+	row.key = cur_get_word(c, cur_get_le32(c));
+	row.text = cur_get_word(c, cur_get_le32(c));
 	id = cur_get(c, sizeof(row.id));
 	row.partition = (int32_t)cur_get_le32(c);
 	row.error = (int32_t)cur_get_le32(c);

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -23,7 +24,7 @@ struct channel *channel_find(const struct server *v, uint64_t id)
 
 static void close_socket(struct channel *c)
 {
-	secure_free(c->ssl);
+	SSL_free(c->ssl);
 	if (c->fd >= 0)
 		close(c->fd);
 	c->ssl = NULL;
@@ -158,7 +159,7 @@ static void continue_handshake(struct server *v, struct channel *c)
 	c->state = r ? CHANNEL_SECURING : CHANNEL_OPEN;
 	if (!r)
 		source_on_connected(v->source, v->now_ms, c->id);
-	watch(v, c, r && secure_wants_write(c->ssl));
+	watch(v, c, r && SSL_want_write(c->ssl));
 }
 
 static void on_connect(struct server *v, struct channel *c)
@@ -208,7 +209,7 @@ static bool receive(struct server *v, struct channel *c)
 		source_on_received(v->source, v->now_ms, c->id, (size_t)len);
 		total += (size_t)len;
 	}
-	c->has_input = c->ssl && secure_has_input(c->ssl);
+	c->has_input = c->ssl && SSL_has_pending(c->ssl);
 	return true;
 }
 
@@ -230,7 +231,7 @@ static void flush(struct server *v, struct channel *c)
 	}
 	buf_consume(&c->out, pos);
 	if (len >= 0 || len == -EAGAIN)
-		watch(v, c, c->ssl ? secure_wants_write(c->ssl) : c->out.len != 0);
+		watch(v, c, c->ssl ? SSL_want_write(c->ssl) : c->out.len != 0);
 	/* The peer may have sent a TLS alert before it closed the connection. */
 	else if (receive(v, c))
 		fail_transfer(v, c, len, why);

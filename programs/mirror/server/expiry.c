@@ -47,6 +47,6 @@ void expiry_step(struct server *v)
 			       &list);
 	cert_list_encode(&list, &data);
 	if (!buf_err(&data))
-		source_on_certificates(v->source, (struct word){ (char *)data.data, data.len });
+		source_on_certificates(v->source, word_of_buf(&data));
 	buf_fini(&data);
 }

@@ -3,6 +3,7 @@
  * event loop around programs/mirror/source/source.h. The process exits when the broker closes its
  * socket.
  */
+#include "lib/base/clock.h"
 #include "lib/io/bundle.h"
 #include "programs/mirror/server/secret.h"
 #include "programs/mirror/server/server.h"
@@ -16,7 +17,6 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
 #define EVENTS_MAX 64
@@ -29,19 +29,6 @@
 #define KEPT_BYTES (128 * 1024 * 1024)
 #define TRIM_MS 3000
 #define QUIET_BYTES (4U * MIB)
-
-static int64_t clock_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
-static struct word text_of(const struct buf *b)
-{
-	return (struct word){ (const char *)b->data, b->len };
-}
 
 static int watch(const struct server *v, int op, int fd, uint32_t events, uint64_t tag)
 {
@@ -91,10 +78,10 @@ static void get_secret(struct server *v, struct channel *c)
 				why))
 			channel_fail(v, c, why);
 		else
-			give_secret(v, c, text_of(&secret));
-		secret_fini(&secret);
+			give_secret(v, c, word_of_buf(&secret));
+		buf_erase(&secret);
 	} else if (v->now_ms < v->token_until_ms) {
-		give_secret(v, c, text_of(&v->token));
+		give_secret(v, c, word_of_buf(&v->token));
 	} else if (v->is_getting_token || !start_job(v, 0, NULL)) {
 		c->wants_token = v->is_getting_token = true;
 	} else {
@@ -105,7 +92,7 @@ static void get_secret(struct server *v, struct channel *c)
 static void on_token(struct server *v, struct web_job *j)
 {
 	v->is_getting_token = false;
-	secret_fini(&v->token);
+	buf_erase(&v->token);
 	v->token = j->result;
 	buf_init(&j->result);
 	v->token_until_ms = j->err ? 0 : v->now_ms + MIN(j->lifetime_ms / 2, TOKEN_KEEP_MAX_MS);
@@ -118,7 +105,7 @@ static void on_token(struct server *v, struct web_job *j)
 		if (j->err)
 			channel_fail(v, c, j->why);
 		else
-			give_secret(v, c, text_of(&v->token));
+			give_secret(v, c, word_of_buf(&v->token));
 	}
 }
 
@@ -147,7 +134,7 @@ static void on_job(struct server *v)
 	} else {
 		v->registry_job_cnt--;
 		source_on_registry(v->source, j->serial, j->err,
-				   j->err ? word_of(j->why) : text_of(&j->result));
+				   j->err ? word_of(j->why) : word_of_buf(&j->result));
 	}
 	web_job_free(j);
 }
@@ -222,7 +209,7 @@ static int wait_for_events(struct server *v, int64_t timeout_ms)
 
 	if (cnt < 0 && errno != EINTR)
 		return -errno;
-	v->now_ms = clock_ms();
+	v->now_ms = clock_read_ms(CLOCK_MONOTONIC);
 	for (int i = 0; i < cnt && !r; i++) {
 		uint64_t tag = events[i].data.u64;
 
@@ -284,7 +271,7 @@ static int set_up(struct server *v)
 	mallopt(M_MMAP_THRESHOLD, REUSED_BYTES);
 	mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
 	list_init(&v->channels);
-	v->now_ms = clock_ms();
+	v->now_ms = clock_read_ms(CLOCK_MONOTONIC);
 	if (fcntl(MIRROR_SOCKET_FD, F_SETFL, O_NONBLOCK) ||
 	    setsockopt(MIRROR_SOCKET_FD, SOL_SOCKET, SO_SNDBUF, &send_bytes, sizeof(send_bytes)))
 		return -errno;

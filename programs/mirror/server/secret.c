@@ -1,6 +1,7 @@
 #include "programs/mirror/server/secret.h"
 
 #include "lib/base/word_parse.h"
+#include "lib/io/transfer.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -52,11 +53,8 @@ int secret_check_file(const struct link_settings *s, enum link_setting i,
 /* Returns why the contents are not a valid secret, or NULL. */
 static const char *trim(struct buf *b)
 {
-	struct word line =
-		word_trim(word_skip_bom((struct word){ (char *)b->data, b->len }), "\r\n");
+	struct word line = word_trim(word_skip_bom(word_of_buf(b)), "\r\n");
 
-	if (b->len > SECRET_MAX)
-		return "it is larger than 64 KiB";
 	memmove(b->data, line.text, line.len);
 	b->len = line.len;
 	b->data[b->len] = 0;
@@ -73,22 +71,10 @@ int secret_read(const struct link_settings *s, enum link_setting i, struct buf *
 
 	if (fd < 0)
 		return fd;
-	err = -buf_reserve(ret, SECRET_MAX + 1);
-	for (ssize_t len = 1; !err && len && ret->len <= SECRET_MAX;) {
-		len = read(fd, ret->data + ret->len, SECRET_MAX + 1 - ret->len);
-		if (len < 0)
-			err = errno;
-		else
-			ret->len += (size_t)len;
-	}
+	/* A buffer that grows would leave copies of the secret behind. */
+	err = buf_reserve(ret, (size_t)2 * SECRET_MAX)
+		      ?: transfer_read_all(fd, SECRET_MAX, TRANSFER_NO_DEADLINE, ret);
 	close(fd);
-	why = err ? strerror(err) : trim(ret);
+	why = err == -EFBIG ? "it is larger than 64 KiB" : err ? strerror(-err) : trim(ret);
 	return why ? refuse(s, i, why, ret_why) : 0;
-}
-
-void secret_fini(struct buf *secret)
-{
-	if (secret->cap)
-		explicit_bzero(secret->data, secret->cap);
-	buf_fini(secret);
 }

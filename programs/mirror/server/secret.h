@@ -19,7 +19,5 @@ MUST_CHECK int secret_check_file(const struct link_settings *s, enum link_settin
  * A NUL follows the contents. Fails with -EINVAL and a phrase, which never quotes the file. */
 MUST_CHECK int secret_read(const struct link_settings *s, enum link_setting i, struct buf *ret,
 			   char ret_why[SENTENCE_MAX]);
-/* Erases and frees the contents. */
-void secret_fini(struct buf *secret);
 
 #endif

@@ -1,15 +1,13 @@
 #include "programs/mirror/server/secure.h"
 
 #include "lib/io/bundle.h"
+#include "lib/net/tls_client.h"
 #include "programs/mirror/server/secret.h"
 
 #include <errno.h>
 #include <openssl/err.h>
-#include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 
 #define RELOAD_MS 1000
-#define READ_AHEAD_BYTES (128U * 1024U)
 
 static const char *last_reason(void)
 {
@@ -52,7 +50,7 @@ static int load_identity(SSL_CTX *ctx, const struct link_settings *s, char ret_w
 				    "ssl.key.location and ssl.key.password.file",
 				    last_reason());
 	SSL_CTX_set_default_passwd_cb_userdata(ctx, NULL);
-	secret_fini(&password);
+	buf_erase(&password);
 	return r;
 }
 
@@ -68,15 +66,7 @@ static int configure(SSL_CTX *ctx, const struct link_settings *s, char ret_why[S
 {
 	char path[SETTING_TEXT_LEN];
 
-	SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
-	/* Kafka's frames have lengths, so a truncation is noticed without close_notify. */
-	SSL_CTX_set_options(ctx, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
-	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-	SSL_CTX_set_read_ahead(ctx, 1);
-	SSL_CTX_set_default_read_buffer_len(ctx, (size_t)READ_AHEAD_BYTES);
-	/* As in Java, an intermediate certificate can be the trust anchor. */
-	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
+	tls_client_configure(ctx);
 	if (!s->text[LINK_SSL_CA].len)
 		secure_trust_system(ctx);
 	else if (secret_check_file(s, LINK_SSL_CA, ret_why))
@@ -86,19 +76,6 @@ static int configure(SSL_CTX *ctx, const struct link_settings *s, char ret_why[S
 				       "cannot load PEM certificates (%s); check ssl.ca.location",
 				       last_reason());
 	return s->text[LINK_SSL_CERTIFICATE].len ? load_identity(ctx, s, ret_why) : 0;
-}
-
-static bool set_host(SSL *ssl, const char *host, bool verifies)
-{
-	ASN1_OCTET_STRING *ip = a2i_IPADDRESS(host);
-	bool is_ip = ip;
-
-	ASN1_OCTET_STRING_free(ip);
-	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-	if (is_ip)
-		return !verifies || X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1;
-	return SSL_set_tlsext_host_name(ssl, host) == 1 &&
-	       (!verifies || SSL_set1_host(ssl, host) == 1);
 }
 
 SSL *secure_new(struct secure_context *c, const struct link_settings *s, int64_t now_ms,
@@ -118,15 +95,11 @@ SSL *secure_new(struct secure_context *c, const struct link_settings *s, int64_t
 		}
 	}
 	ssl = c->ctx ? SSL_new(c->ctx) : NULL;
-	if (ssl && SSL_set_fd(ssl, fd) == 1 && set_host(ssl, host, s->num[LINK_SSL_IDENTIFICATION]))
+	if (ssl && SSL_set_fd(ssl, fd) == 1 &&
+	    tls_client_set_host(ssl, host, s->num[LINK_SSL_IDENTIFICATION]))
 		return ssl;
 	SSL_free(ssl);
 	return NULL;
-}
-
-void secure_free(SSL *ssl)
-{
-	SSL_free(ssl);
 }
 
 static bool is_about_our_certificate(int reason)
@@ -187,14 +160,4 @@ ssize_t secure_write(SSL *ssl, const void *data, size_t len, char ret_why[SENTEN
 {
 	ERR_clear_error();
 	return SSL_write_ex(ssl, data, len, &len) ? (ssize_t)len : explain(ssl, 0, ret_why);
-}
-
-bool secure_wants_write(const SSL *ssl)
-{
-	return SSL_want_write(ssl);
-}
-
-bool secure_has_input(const SSL *ssl)
-{
-	return SSL_has_pending(ssl);
 }

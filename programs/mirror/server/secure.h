@@ -22,8 +22,6 @@ void secure_trust_system(struct ssl_ctx_st *ctx);
 /* Returns a session for the socket, or NULL and a phrase. */
 struct ssl_st *secure_new(struct secure_context *c, const struct link_settings *s, int64_t now_ms,
 			  const char *host, int fd, char ret_why[SENTENCE_MAX]);
-/* Accepts NULL. */
-void secure_free(struct ssl_st *ssl);
 /* These fail with -EAGAIN, with -EPIPE if the peer has closed the connection, or with -EINVAL and a
  * phrase. The first returns 0 when the handshake is complete, and the others a length. */
 MUST_CHECK int secure_handshake(struct ssl_st *ssl, char ret_why[SENTENCE_MAX]);
@@ -31,9 +29,5 @@ MUST_CHECK ssize_t secure_read(struct ssl_st *ssl, void *data, size_t len,
 			       char ret_why[SENTENCE_MAX]);
 MUST_CHECK ssize_t secure_write(struct ssl_st *ssl, const void *data, size_t len,
 				char ret_why[SENTENCE_MAX]);
-/* Whether the last call waits until the socket is writable. */
-bool secure_wants_write(const struct ssl_st *ssl);
-/* Whether received bytes are buffered, for which the socket does not become readable again. */
-bool secure_has_input(const struct ssl_st *ssl);
 
 #endif

@@ -1,5 +1,6 @@
 #include "programs/mirror/server/web.h"
 
+#include "lib/base/word_parse.h"
 #include "lib/io/bundle.h"
 #include "lib/record/json_tree.h"
 #include "programs/mirror/core/mirror_message.h"
@@ -87,18 +88,16 @@ static int perform(struct exchange *x, const char *url)
 	curl_easy_getinfo(x->curl, CURLINFO_RESPONSE_CODE, &x->status);
 	if (!code)
 		return 0;
-	if (code == CURLE_WRITE_ERROR) {
-		sentence_refuse(x->job->why, "the response of %s is too large", who);
-		return -EMSGSIZE;
-	}
-	sentence_refuse(x->job->why, "no response from %s (%s); check %s", who,
-			curl_easy_strerror(code),
-			link_setting_table[code == CURLE_PEER_FAILED_VERIFICATION ||
-							   code == CURLE_SSL_CACERT_BADFILE
-						   ? x->ca
-						   : x->url]
-				.name);
-	return -EHOSTUNREACH;
+	if (code == CURLE_WRITE_ERROR)
+		return sentence_fail(x->job->why, -EMSGSIZE, "the response of %s is too large",
+				     who);
+	return sentence_fail(x->job->why, -EHOSTUNREACH, "no response from %s (%s); check %s", who,
+			     curl_easy_strerror(code),
+			     link_setting_table[code == CURLE_PEER_FAILED_VERIFICATION ||
+								code == CURLE_SSL_CACERT_BADFILE
+							? x->ca
+							: x->url]
+				     .name);
 }
 
 /* ---- The schema registry ---- */
@@ -122,20 +121,19 @@ static int get_row(struct exchange *x, struct mirror_row row, struct buf *url)
 	r = buf_err(url) ?: perform(x, (char *)url->data);
 	if (r)
 		return r;
-	if (x->status == 401) {
-		sentence_refuse(x->job->why, "the source's schema registry requires a valid login; "
-					     "check schema.registry.user.info.file");
-		return -EACCES;
-	}
-	row.text = (struct word){ (const char *)x->body.data, x->body.len };
+	if (x->status == 401)
+		return sentence_fail(x->job->why, -EACCES,
+				     "the source's schema registry requires a valid login; "
+				     "check schema.registry.user.info.file");
+	row.text = word_of_buf(&x->body);
 	row.num[0] = x->status;
 	curl_easy_getinfo(x->curl, CURLINFO_RETRY_AFTER, &retry_after);
 	row.num[1] = retry_after;
 	mirror_row_put(&x->job->result, &row);
 	if (x->job->result.len <= MIRROR_DATA_MAX)
 		return buf_err(&x->job->result);
-	sentence_refuse(x->job->why, "the responses of the source's schema registry are too large");
-	return -EMSGSIZE;
+	return sentence_fail(x->job->why, -EMSGSIZE,
+			     "the responses of the source's schema registry are too large");
 }
 
 static int ask_registry(struct exchange *x, struct buf *secret)
@@ -170,8 +168,8 @@ static int read_token(struct exchange *x, struct json_tree *t)
 {
 	struct web_job *j = x->job;
 	char why[SENTENCE_MAX];
-	uint32_t token = 0, lifetime = 0;
-	int64_t seconds = 0;
+	struct word token = { 0 }, lifetime = { 0 };
+	uint64_t seconds = 0;
 
 	if (x->status == 400 || x->status == 401 || x->status == 403)
 		return sentence_refuse(
@@ -181,25 +179,19 @@ static int read_token(struct exchange *x, struct json_tree *t)
 			x->status);
 	if (x->status == 200 && x->body.len &&
 	    !json_tree_parse(t, x->body.data, x->body.len, why) && t->nodes->type == JSON_OBJECT) {
-		token = json_tree_find(t, 0, "access_token");
-		lifetime = json_tree_find(t, 0, "expires_in");
+		token = json_tree_field(t, "access_token", JSON_STRING);
+		lifetime = json_tree_field(t, "expires_in", JSON_NUMBER);
+		if (!lifetime.len)
+			lifetime = json_tree_field(t, "expires_in", JSON_STRING);
 	}
-	if (!token || t->nodes[token].type != JSON_STRING || !t->nodes[token].len ||
-	    memchr(t->nodes[token].text, 1, t->nodes[token].len))
+	if (!token.len || memchr(token.text, 1, token.len))
 		return sentence_refuse(j->why,
 				       "the token endpoint sent status %ld and no token; check "
 				       "sasl.oauthbearer.token.endpoint.url",
 				       x->status);
-	for (uint32_t i = 0; lifetime && t->nodes[lifetime].text && i < t->nodes[lifetime].len;
-	     i++) {
-		char c = t->nodes[lifetime].text[i];
-
-		if (c < '0' || c > '9' || seconds > INT32_MAX)
-			break;
-		seconds = seconds * 10 + (c - '0');
-	}
-	j->lifetime_ms = seconds * 1000;
-	buf_put(&j->result, t->nodes[token].text, t->nodes[token].len);
+	word_parse_uint(word_take_item(&lifetime, '.'), UINT32_MAX, &seconds);
+	j->lifetime_ms = (int64_t)seconds * 1000;
+	buf_put(&j->result, token.text, token.len);
 	return buf_err(&j->result);
 }
 
@@ -248,7 +240,7 @@ static void *run(void *arg)
 	if (j->err == -ENOMEM)
 		sentence_refuse(j->why, "cannot set up an HTTP request");
 	curl_easy_cleanup(x.curl);
-	secret_fini(&secret);
+	buf_erase(&secret);
 	buf_fini(&x.body);
 	if (write(j->done_fd, (const void *)&arg, sizeof(arg)) != sizeof(arg))
 		abort();
@@ -275,6 +267,6 @@ void web_job_free(struct web_job *j)
 	if (!j)
 		return;
 	buf_fini(&j->rows);
-	secret_fini(&j->result);
+	buf_erase(&j->result);
 	free(j);
 }

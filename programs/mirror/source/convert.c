@@ -194,8 +194,7 @@ static bool put_original(struct converter *v, struct word packed, int64_t max_ms
 		return false;
 	buf_reset(&v->packed);
 	if (!compressed_put_original(&v->packed, b, packed) || buf_err(&v->packed) ||
-	    !compressed_describe((struct word){ (const char *)v->packed.data, v->packed.len }, recs,
-				 b->cnt, &c))
+	    !compressed_describe(word_of_buf(&v->packed), recs, b->cnt, &c))
 		return false;
 	put_compressed(v, &c, out);
 	return true;

@@ -1,5 +1,6 @@
 #include "programs/mirror/source/layout.h"
 
+#include "lib/base/sort.h"
 #include "lib/protocol/api.h"
 
 #include <errno.h>
@@ -23,12 +24,6 @@ bool layout_is_address(const struct layout_broker *b)
 	       b->port <= UINT16_MAX;
 }
 
-/* Also compares topics, which start with their names. */
-static int compare_names(const void *left, const void *right)
-{
-	return word_compare(*(const struct word *)left, *(const struct word *)right);
-}
-
 static int compare_partitions(const void *left, const void *right)
 {
 	const struct layout_partition *a = left, *b = right;
@@ -42,7 +37,7 @@ void layout_put_request(struct call *q, struct buf *names)
 	size_t all_cnt = names ? names->len / sizeof(*v) : 0, cnt = 0;
 
 	if (all_cnt)
-		qsort(v, all_cnt, sizeof(*v), compare_names);
+		qsort(v, all_cnt, sizeof(*v), order_word);
 	for (size_t i = 0; i < all_cnt; i++)
 		if (!cnt || word_compare(v[cnt - 1], v[i]))
 			v[cnt++] = v[i];
@@ -132,9 +127,8 @@ int layout_get(struct call *q, struct layout *ret)
 		get_topic(q, ret);
 	if (buf_err(&ret->brokers) || buf_err(&ret->topics) || buf_err(&ret->partitions))
 		return -ENOMEM;
-	if (ret->topics.len)
-		qsort(ret->topics.data, ret->topics.len / sizeof(struct layout_topic),
-		      sizeof(struct layout_topic), compare_names);
+	/* A topic starts with its name. */
+	buf_sort(&ret->topics, sizeof(struct layout_topic), order_word);
 	return q->in.err;
 }
 
@@ -147,11 +141,7 @@ void layout_fini(struct layout *l)
 
 const struct layout_topic *layout_find_topic(const struct layout *l, struct word name)
 {
-	const size_t size = sizeof(struct layout_topic);
-
-	return l->topics.len
-		       ? bsearch(&name, l->topics.data, l->topics.len / size, size, compare_names)
-		       : NULL;
+	return buf_search(&l->topics, &name, sizeof(struct layout_topic), order_word);
 }
 
 const struct layout_partition *layout_find_partition(const struct layout *l,

@@ -1,6 +1,8 @@
 #include "programs/mirror/source/sasl.h"
 
+#include "lib/base/word_parse.h"
 #include "lib/net/digest.h"
+#include "lib/protocol/text_file.h"
 #include "lib/record/base64.h"
 #include "lib/record/scram_text.h"
 #include "raft/metadata/access/user_change.h"
@@ -9,11 +11,6 @@
 
 #define QUOTE_MAX 110U
 
-static struct word text_of(const struct buf *b)
-{
-	return (struct word){ (const char *)b->data, b->len };
-}
-
 static size_t key_len(const struct sasl *x)
 {
 	return scram_key_len(x->mechanism == LINK_SCRAM_SHA_256 ? SCRAM_SHA_256 : SCRAM_SHA_512);
@@ -21,9 +18,7 @@ static size_t key_len(const struct sasl *x)
 
 void sasl_fini(struct sasl *x)
 {
-	if (x->secret.len)
-		explicit_bzero(x->secret.data, x->secret.len);
-	buf_fini(&x->secret);
+	buf_erase(&x->secret);
 	buf_fini(&x->transcript);
 	*x = (struct sasl){ 0 };
 }
@@ -81,19 +76,6 @@ int sasl_begin(struct sasl *x, const struct link_settings *settings, struct word
 	return buf_err(&x->secret) ?: buf_err(&x->transcript) ?: buf_err(out);
 }
 
-/* Returns 0 unless the text is a short decimal number. */
-static uint32_t number_of(struct word text)
-{
-	uint32_t n = 0;
-
-	for (size_t i = 0; i < text.len; i++) {
-		if (i == 9 || text.text[i] < '0' || text.text[i] > '9')
-			return 0;
-		n = n * 10 + (uint32_t)(text.text[i] - '0');
-	}
-	return n;
-}
-
 /* Computes the client's proof and the server's signature from the complete transcript. */
 static bool sign(struct sasl *x, struct word salt, uint32_t iterations, uint8_t *ret_proof)
 {
@@ -101,12 +83,12 @@ static bool sign(struct sasl *x, struct word salt, uint32_t iterations, uint8_t 
 	const size_t len = key_len(x);
 	const struct word salted_text = { (char *)salted, len }, key_text = { (char *)key, len };
 
-	if (!digest_pbkdf2(len, text_of(&x->secret), salt, iterations, salted) ||
+	if (!digest_pbkdf2(len, word_of_buf(&x->secret), salt, iterations, salted) ||
 	    !digest_hmac(len, salted_text, word_of("Server Key"), key) ||
-	    !digest_hmac(len, key_text, text_of(&x->transcript), x->signature) ||
+	    !digest_hmac(len, key_text, word_of_buf(&x->transcript), x->signature) ||
 	    !digest_hmac(len, salted_text, word_of("Client Key"), key) ||
 	    !digest_hash(len, key_text, stored) ||
-	    !digest_hmac(len, (struct word){ (char *)stored, len }, text_of(&x->transcript),
+	    !digest_hmac(len, (struct word){ (char *)stored, len }, word_of_buf(&x->transcript),
 			 ret_proof))
 		return false;
 	for (size_t i = 0; i < len; i++)
@@ -117,9 +99,9 @@ static bool sign(struct sasl *x, struct word salt, uint32_t iterations, uint8_t 
 static int put_client_final(struct sasl *x, struct word message, struct buf *salt, struct buf *out,
 			    char ret_why[SENTENCE_MAX])
 {
-	struct word rest = message, nonce = scram_value_of(scram_take_field(&rest), 'r');
-	struct word salt_text = scram_value_of(scram_take_field(&rest), 's');
-	uint32_t iterations = number_of(scram_value_of(scram_take_field(&rest), 'i'));
+	struct word rest = message, nonce = scram_value_of(word_take_item(&rest, ','), 'r');
+	struct word salt_text = scram_value_of(word_take_item(&rest, ','), 's');
+	uint64_t iterations = word_uint(scram_value_of(word_take_item(&rest, ','), 'i'));
 	size_t own_len = x->transcript.len - x->nonce_pos, final_pos;
 	uint8_t proof[SCRAM_KEY_MAX];
 
@@ -138,7 +120,8 @@ static int put_client_final(struct sasl *x, struct word message, struct buf *sal
 	final_pos = x->transcript.len;
 	buf_put_str(&x->transcript, "c=biws,r=");
 	buf_put(&x->transcript, nonce.text, nonce.len);
-	if (buf_err(&x->transcript) || buf_err(salt) || !sign(x, text_of(salt), iterations, proof))
+	if (buf_err(&x->transcript) || buf_err(salt) ||
+	    !sign(x, word_of_buf(salt), (uint32_t)iterations, proof))
 		return -ENOMEM;
 	buf_put(out, x->transcript.data + final_pos, x->transcript.len - final_pos);
 	buf_put_str(out, ",p=");
@@ -150,10 +133,10 @@ static int put_client_final(struct sasl *x, struct word message, struct buf *sal
 static int check_server_final(struct sasl *x, struct word message, struct buf *expected,
 			      char ret_why[SENTENCE_MAX])
 {
-	struct word signature = scram_value_of(scram_take_field(&message), 'v');
+	struct word signature = scram_value_of(word_take_item(&message, ','), 'v');
 
 	base64_put(expected, x->signature, key_len(x));
-	if (buf_err(expected) || !word_compare(signature, text_of(expected)))
+	if (buf_err(expected) || !word_compare(signature, word_of_buf(expected)))
 		return buf_err(expected);
 	return sentence_refuse(ret_why, "it did not prove that it knows the password; check "
 					"bootstrap.servers and sasl.password.file");

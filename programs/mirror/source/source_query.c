@@ -226,9 +226,7 @@ static void finish(struct source *s, struct query *y, const char *failure)
 	if (!failure && source_check(s, &y->results))
 		err = put_results(s, y, &out, &failure);
 	if (source_check(s, &out))
-		source_reply(s, y->serial, err,
-			     err ? word_of(failure)
-				 : (struct word){ (const char *)out.data, out.len });
+		source_reply(s, y->serial, err, err ? word_of(failure) : word_of_buf(&out));
 	buf_fini(&out);
 	free_query(y);
 }
