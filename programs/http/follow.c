@@ -555,7 +555,7 @@ static void put_error(struct stream *s, const struct refusal *r)
 	struct buf text;
 
 	buf_init(&text);
-	message_put_problem(r, &text);
+	problem_put(r, &text);
 	buf_put_str(&s->out, "event: error\n");
 	put_data(s, &text);
 	buf_fini(&text);

@@ -1,11 +1,9 @@
 #include "programs/http/message.h"
 
-#include "lib/base/log.h"
 #include "lib/base/name.h"
 #include "lib/base/rfc3339.h"
 #include "lib/record/json_text.h"
 
-#include <microhttpd.h>
 #include <stdio.h>
 
 /* If the request has several messages, the error names the message by its number. */
@@ -321,27 +319,4 @@ bool message_put_given(const char *line, size_t len, bool is_decoded, struct buf
 		return true;
 	out->len = begin;
 	return false;
-}
-
-static const char *const outcome_names[] = {
-	[OUTCOME_UNKNOWN] = "unknown",
-	[OUTCOME_NOT_DONE] = "not_done",
-	[OUTCOME_PARTIAL] = "partial",
-	[OUTCOME_DONE] = "done",
-};
-
-void message_put_problem(const struct refusal *r, struct buf *out)
-{
-	buf_printf(out, "{\"type\":\"about:blank\",\"title\":\"%s\",\"status\":%u,\"detail\":",
-		   MHD_get_reason_phrase_for(r->status), r->status);
-	json_put_string(out, r->detail, strlen(r->detail));
-	if (r->err)
-		buf_printf(out, ",\"errno\":\"%s\"", log_errno_name(r->err));
-	if (r->has_stored)
-		buf_printf(out, ",\"stored\":%llu", (unsigned long long)r->stored);
-	if (r->code) {
-		buf_printf(out, ",\"error_code\":%u,\"message\":", r->code);
-		json_put_string(out, r->detail, strlen(r->detail));
-	}
-	buf_printf(out, ",\"outcome\":\"%s\"}\n", outcome_names[r->outcome]);
 }

@@ -56,7 +56,4 @@ void message_put_time(struct buf *out, int64_t timestamp_ms);
 bool message_put_given(const char *line, size_t len, bool is_decoded, struct buf *out,
 		       struct place *ret);
 
-/* Appends the error as a problem+json object. */
-void message_put_problem(const struct refusal *r, struct buf *out);
-
 #endif

@@ -81,5 +81,7 @@ const char *request_header(const struct request *q, const char *name);
 bool request_has_room(struct request *q, size_t len);
 /* The client's socket, for detecting a disconnect. */
 int request_socket(const struct request *q);
+/* Appends the error as a problem+json object. */
+void problem_put(const struct refusal *r, struct buf *out);
 
 #endif

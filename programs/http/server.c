@@ -1,7 +1,9 @@
 #include "programs/http/server.h"
 
 #include "lib/base/hex.h"
+#include "lib/base/log.h"
 #include "lib/base/word_parse.h"
+#include "lib/record/json_text.h"
 #include "programs/client/reporter.h"
 #include "programs/http/admission.h"
 #include "programs/http/asset.h"
@@ -11,7 +13,6 @@
 #include "programs/http/follow.h"
 #include "programs/http/guard.h"
 #include "programs/http/limits.h"
-#include "programs/http/message.h"
 #include "programs/http/route.h"
 #include "programs/http/upgrade.h"
 #include "programs/security/certificate.h"
@@ -130,6 +131,29 @@ bool request_flag(struct request *q, const char *name, bool *ret)
 
 /* ---- Responses. If memory runs out while a header is added, they are sent without it. ---- */
 
+static const char *const outcome_names[] = {
+	[OUTCOME_UNKNOWN] = "unknown",
+	[OUTCOME_NOT_DONE] = "not_done",
+	[OUTCOME_PARTIAL] = "partial",
+	[OUTCOME_DONE] = "done",
+};
+
+void problem_put(const struct refusal *r, struct buf *out)
+{
+	buf_printf(out, "{\"type\":\"about:blank\",\"title\":\"%s\",\"status\":%u,\"detail\":",
+		   MHD_get_reason_phrase_for(r->status), r->status);
+	json_put_string(out, r->detail, strlen(r->detail));
+	if (r->err)
+		buf_printf(out, ",\"errno\":\"%s\"", log_errno_name(r->err));
+	if (r->has_stored)
+		buf_printf(out, ",\"stored\":%llu", (unsigned long long)r->stored);
+	if (r->code) {
+		buf_printf(out, ",\"error_code\":%u,\"message\":", r->code);
+		json_put_string(out, r->detail, strlen(r->detail));
+	}
+	buf_printf(out, ",\"outcome\":\"%s\"}\n", outcome_names[r->outcome]);
+}
+
 static enum MHD_Result queue(struct exchange *x, unsigned status, struct MHD_Response *response)
 {
 	enum MHD_Result result;
@@ -154,7 +178,7 @@ static enum MHD_Result send_error(struct exchange *x)
 	struct buf body;
 
 	buf_init(&body);
-	message_put_problem(r, &body);
+	problem_put(r, &body);
 	response = MHD_create_response_from_buffer(body.len, body.data, MHD_RESPMEM_MUST_FREE);
 	if (!response)
 		return MHD_NO;
@@ -186,7 +210,7 @@ static void send_error_early(const struct server *s, struct exchange *x)
 
 	if (s->has_tls || !request_header(&x->q, "Transfer-Encoding"))
 		return;
-	message_put_problem(&x->q.refusal, &body);
+	problem_put(&x->q.refusal, &body);
 	buf_printf(&text,
 		   "HTTP/1.1 413 Content Too Large\r\nConnection: close\r\n"
 		   "Content-Type: application/problem+json\r\n"
