@@ -66,8 +66,6 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->cursor_pauses);
 	list_init(&all->key_watches);
 	all->round = 1;
-	buf_init(&all->batches);
-	buf_init(&all->kept);
 	parts_init_awaits(all);
 	all->opens_left = OPENS_A_TURN;
 	all->prefetches_left = PREFETCHES_A_TURN;

@@ -10,21 +10,16 @@
 #include <errno.h>
 #include <stdio.h>
 
-static int reject(int err, const char *reason, struct be_why *why)
-{
-	return why_fail(why, err, "%s", reason);
-}
-
 /* Checks that this broker may change the log, which must end at `end`. */
 static int admit(struct be_partition *p, int32_t epoch, int64_t end, struct be_why *why)
 {
 	if (!p->log || p->topic->deleted || (p->replica && !replica_leads(&p->replica->r)) ||
 	    epoch != part_epoch(p))
-		return reject(-ESTALE, "the partition has another leader or leader epoch", why);
+		return why_fail(why, -ESTALE, "the partition has another leader or leader epoch");
 	if (p->must_resume || part_delays_appends(p->topic, p))
-		return reject(-EAGAIN, "the log is busy", why);
+		return why_fail(why, -EAGAIN, "the log is busy");
 	if (end != p->log->next_offset)
-		return reject(-ESTALE, "the log ends at another offset", why);
+		return why_fail(why, -ESTALE, "the log ends at another offset");
 	return p->replica ? part_replica_check(p, why) : part_check_storage(p, why);
 }
 
@@ -52,17 +47,17 @@ static int check_batch(const struct part_import *what, struct be_why *why)
 	int64_t cnt;
 
 	if (what->offset < 0 || what->end <= what->offset || what->end > IMPORT_OFFSET_MAX)
-		return reject(-EMSGSIZE, "the offsets are out of range", why);
+		return why_fail(why, -EMSGSIZE, "the offsets are out of range");
 	cnt = what->end - what->offset;
 	if (!c && !what->recs && cnt > IMPORT_SKIP_MAX)
-		return reject(-EMSGSIZE, "too many consecutive offsets have no records", why);
+		return why_fail(why, -EMSGSIZE, "too many consecutive offsets have no records");
 	if (!c && what->recs &&
 	    (cnt > UINT32_MAX || part_check_len(what->recs, (uint32_t)cnt, BATCH_LEN_MAX, why)))
-		return reject(-EMSGSIZE, "the batch is too large to be replicated", why);
+		return why_fail(why, -EMSGSIZE, "the batch is too large to be replicated");
 	if (c && (c->cnt != cnt || !compressed_codec(c->bytes.text) ||
 		  !(compressed_is_valid(c, false) ||
 		    (what->is_append_time && compressed_is_valid(c, true)))))
-		return reject(-EMSGSIZE, "the header of the compressed batch is invalid", why);
+		return why_fail(why, -EMSGSIZE, "the header of the compressed batch is invalid");
 	return 0;
 }
 
@@ -98,7 +93,7 @@ int part_import_start(struct be_partition *p, int32_t epoch, int64_t offset, str
 {
 	int r = offset > 0 && offset <= IMPORT_OFFSET_MAX
 			? admit(p, epoch, 0, why)
-			: reject(-EMSGSIZE, "the offset is out of range", why);
+			: why_fail(why, -EMSGSIZE, "the offset is out of range");
 
 	if (r)
 		return r;
@@ -169,7 +164,7 @@ int part_import_cut(struct be_partition *p, int64_t offset, struct be_why *why)
 
 	PRE(p->is_mirror && offset < old_end && (!p->replica || replica_leads(&p->replica->r)));
 	if (reason)
-		return reject(-EPERM, reason, why);
+		return why_fail(why, -EPERM, "%s", reason);
 	part_once_forget(p);
 	part_note_visible(p);
 	r = store_cut(p->topic->all->store, p->log, offset, &end);

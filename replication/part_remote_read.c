@@ -101,7 +101,6 @@ static struct question *request_new(struct part_far *far, const struct look *l)
 	q->look.id = ++all->look_id;
 	q->since_ms = all->mono_ms;
 	q->due_ms = INT64_MIN;
-	buf_init(&q->data);
 	list_init(&q->link);
 	list_init(&q->waiters);
 	list_put(&far->requests, &q->link);

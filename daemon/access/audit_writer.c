@@ -22,14 +22,9 @@
 #define POLL_MS 10
 #define RETRY_MS 500
 
-static const struct metadata *metadata_of(const struct audit_writer *w)
-{
-	return metalog_state(w->host->meta);
-}
-
 static const struct audit_state *state_of(const struct audit_writer *w)
 {
-	return metadata_audit(metadata_of(w));
+	return metadata_audit(host_metadata(w->host));
 }
 
 static void pause_after(struct audit_writer *w, int err)
@@ -93,7 +88,7 @@ static void create_topic(struct audit_writer *w)
 		return;
 	}
 	/* The suffix is random, so that no user can occupy it in advance. */
-	if (is_taken(metadata_of(w), cmd.name)) {
+	if (is_taken(host_metadata(w->host), cmd.name)) {
 		snprintf(cmd.name, sizeof(cmd.name), AUDIT_TOPIC "-%08x", le32_load(cmd.topic_id));
 		LOG_AT(LOG_WARN, AUDIT_TOPIC, 0,
 		       "a user's topic has this name, so the audit topic is created as %s",
@@ -191,7 +186,7 @@ static void append_missing(struct audit_writer *w, struct be_partition *p)
 static bool has_enough_replicas(const struct audit_writer *w)
 {
 	const struct metadata_topic *t =
-		metadata_find_topic_id(metadata_of(w), state_of(w)->topic_id);
+		metadata_find_topic_id(host_metadata(w->host), state_of(w)->topic_id);
 
 	return (unsigned)__builtin_popcount(t->partitions->in_sync) >= metadata_min_insync(t, 0);
 }
@@ -253,7 +248,8 @@ void audit_writer_step(struct audit_writer *w)
 void audit_writer_metrics(const struct audit_writer *w, struct buf *out)
 {
 	const struct audit_state *s = state_of(w);
-	const struct metadata_topic *t = metadata_find_topic_id(metadata_of(w), s->topic_id);
+	const struct metadata_topic *t =
+		metadata_find_topic_id(host_metadata(w->host), s->topic_id);
 
 	if (!s->is_on)
 		return;

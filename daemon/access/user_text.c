@@ -4,6 +4,7 @@
 #include "lib/base/utf8.h"
 #include "lib/base/word_parse.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -14,11 +15,6 @@
 static void skip(struct word *w, size_t len)
 {
 	*w = (struct word){ w->text + len, w->len - len };
-}
-
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t';
 }
 
 static bool take_char(struct word *w, char c)
@@ -34,7 +30,8 @@ static struct word take_word(struct word *w, char end)
 {
 	struct word head = { w->text, 0 };
 
-	while (head.len < w->len && !is_space(w->text[head.len]) && w->text[head.len] != end)
+	while (head.len < w->len && !isblank((unsigned char)w->text[head.len]) &&
+	       w->text[head.len] != end)
 		head.len++;
 	skip(w, head.len);
 	return head;
@@ -43,7 +40,7 @@ static struct word take_word(struct word *w, char end)
 /* Returns false at the end of the line. */
 static bool find_field(struct word *line)
 {
-	while (line->len && is_space(*line->text))
+	while (line->len && isblank((unsigned char)*line->text))
 		skip(line, 1);
 	return line->len;
 }
@@ -123,7 +120,8 @@ static const char *take_secret(struct word *line, struct user_secret *ret)
 {
 	bool is_quoted = take_char(line, '"');
 
-	while (line->len && (is_quoted ? *line->text != '"' : !is_space(*line->text))) {
+	while (line->len &&
+	       (is_quoted ? *line->text != '"' : !isblank((unsigned char)*line->text))) {
 		if (is_quoted && take_char(line, '\\') &&
 		    (!line->len || (*line->text != '"' && *line->text != '\\')))
 			return "inside quotes, a backslash must be followed by '\"' or '\\'";
@@ -134,7 +132,8 @@ static const char *take_secret(struct word *line, struct user_secret *ret)
 		ret->text[ret->len++] = *line->text;
 		skip(line, 1);
 	}
-	if (is_quoted && (!take_char(line, '"') || (line->len && !is_space(*line->text))))
+	if (is_quoted &&
+	    (!take_char(line, '"') || (line->len && !isblank((unsigned char)*line->text))))
 		return "a quoted secret must end with '\"'";
 	if (!utf8_is_valid(ret->text, ret->len))
 		return "a password or token must be valid UTF-8";

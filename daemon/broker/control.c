@@ -49,8 +49,6 @@ struct control {
 	char skipped[TOPIC_NAME_MAX + 1]; /* the transactional ID of skip-corrupt */
 };
 
-#define REJECT(c, err, ...) (snprintf((c)->why->text, sizeof((c)->why->text), __VA_ARGS__), (err))
-
 /* ---- Helpers ---- */
 
 static int check_cluster(struct control *c, enum acl_op op)
@@ -75,9 +73,9 @@ static int find_partition(struct control *c, const char *topic, const char *word
 	int64_t partition = number(word);
 
 	if (partition < 0)
-		return REJECT(c, -EINVAL, "invalid partition number \"%.100s\"", word);
+		return why_fail(c->why, -EINVAL, "invalid partition number \"%.100s\"", word);
 	if (!t || partition >= t->part_cnt)
-		return REJECT(c, -ENOENT, "no such partition: %.250s %.20s", topic, word);
+		return why_fail(c->why, -ENOENT, "no such partition: %.250s %.20s", topic, word);
 	*ret = t->parts[partition];
 	return 0;
 }
@@ -91,7 +89,7 @@ static int prefer(struct control *c, char **args)
 	c->elected = host_topic_find(&c->b->host, args[0]);
 	c->elect_cnt++;
 	if (!err && strcmp(args[0], "all") != 0 && !c->elected)
-		err = REJECT(c, -ENOENT, "no such topic: %.250s", args[0]);
+		err = why_fail(c->why, -ENOENT, "no such topic: %.250s", args[0]);
 	return err;
 }
 
@@ -106,7 +104,7 @@ static int find_node(struct control *c, const char *word, uint32_t *ret)
 	int64_t node = number(word);
 
 	if (node < 1 || node > INT32_MAX)
-		return REJECT(c, -EINVAL, "invalid node ID \"%.100s\"", word);
+		return why_fail(c->why, -EINVAL, "invalid node ID \"%.100s\"", word);
 	*ret = (uint32_t)node;
 	return 0;
 }
@@ -123,8 +121,8 @@ static int reassign(struct control *c, char **args)
 		err = find_partition(c, args[0], args[1], &p);
 	for (unsigned i = 0; !err && word; i++, word = strtok_r(NULL, ",", &rest)) {
 		if (i == FACTOR_MAX)
-			return REJECT(c, -EINVAL, "a partition can have at most %u replicas",
-				      FACTOR_MAX);
+			return why_fail(c->why, -EINVAL, "a partition can have at most %u replicas",
+					FACTOR_MAX);
 		err = find_node(c, word, &a.nodes[i]);
 	}
 	if (err)
@@ -132,11 +130,11 @@ static int reassign(struct control *c, char **args)
 	if (!c->b->host.cluster)
 		return a.nodes[0] == c->b->host.options->node && !a.nodes[1]
 			       ? 0
-			       : REJECT(c, -EINVAL, "the cluster has only one broker, %u",
-					c->b->host.options->node);
+			       : why_fail(c->why, -EINVAL, "the cluster has only one broker, %u",
+					  c->b->host.options->node);
 	if (c->job.assign_cnt == ASSIGNS_MAX)
-		return REJECT(c, -EINVAL, "one write can reassign at most %u partitions",
-			      ASSIGNS_MAX);
+		return why_fail(c->why, -EINVAL, "one write can reassign at most %u partitions",
+				ASSIGNS_MAX);
 	memcpy(a.topic_id, p->topic->id, 16);
 	a.partition = p->number;
 	metadata_put_assign(&c->job.assigns, &a);
@@ -150,8 +148,8 @@ static int take_job(struct control *c, enum metadata_kind kind, const char *node
 	int err = check_cluster(c, ACL_ALTER);
 
 	if (!err && !c->b->host.cluster)
-		return REJECT(c, -EINVAL,
-			      "this broker is not in a cluster: it was started without --listen");
+		return why_fail(c->why, -EINVAL,
+				"this broker is not in a cluster: it was started without --listen");
 	c->job.kind = kind;
 	c->job_cnt++;
 	return err || !node ? err : find_node(c, node, &c->job.node);
@@ -162,10 +160,10 @@ static int add(struct control *c, char **args)
 	char *address = strchr(args[0], '@');
 
 	if (!address)
-		return REJECT(c, -EINVAL, "usage: add ID@HOST:PORT");
+		return why_fail(c->why, -EINVAL, "usage: add ID@HOST:PORT");
 	if (strlen(address + 1) > METADATA_STR_MAX)
-		return REJECT(c, -EINVAL, "the address exceeds %d characters",
-			      (int)METADATA_STR_MAX);
+		return why_fail(c->why, -EINVAL, "the address exceeds %d characters",
+				(int)METADATA_STR_MAX);
 	*address++ = '\0';
 	snprintf(c->job.address, sizeof(c->job.address), "%s", address);
 	return take_job(c, METADATA_ADD, args[0]);
@@ -188,7 +186,7 @@ static int rebalance(struct control *c, char **args)
 	else if (args[0] && !strcmp(args[0], "cancel"))
 		c->job.rebalance = REBALANCE_CANCEL;
 	else if (args[0])
-		return REJECT(c, -EINVAL, "usage: rebalance [dry-run|cancel]");
+		return why_fail(c->why, -EINVAL, "usage: rebalance [dry-run|cancel]");
 	return take_job(c, METADATA_BALANCE, NULL);
 }
 
@@ -200,7 +198,7 @@ static int spread(struct control *c, char **args)
 static int audit(struct control *c, char **args)
 {
 	if (strcmp(args[0], "start") != 0)
-		return REJECT(c, -EINVAL, "usage: audit start");
+		return why_fail(c->why, -EINVAL, "usage: audit start");
 	c->starts_audit = true;
 	return check_cluster(c, ACL_ALTER);
 }
@@ -216,7 +214,7 @@ static int skip_corrupt(struct control *c, char **args)
 	int err = check_cluster(c, ACL_ALTER);
 
 	if (!err && *c->skipped)
-		return REJECT(c, -EINVAL, "one write can have only one skip-corrupt line");
+		return why_fail(c->why, -EINVAL, "one write can have only one skip-corrupt line");
 	snprintf(c->skipped, sizeof(c->skipped), "%s", args[0]);
 	return err ? err
 		   : transactions_skip_corrupt(&c->b->host, args[0], c->caller->uid, false, c->why);
@@ -236,11 +234,12 @@ static int check_offset(struct control *c, struct be_partition *p, const char *w
 	if (err)
 		return err;
 	if (offset < 0)
-		return REJECT(c, -EINVAL, "invalid offset \"%.100s\"; expected a number or latest",
-			      word);
+		return why_fail(c->why, -EINVAL,
+				"invalid offset \"%.100s\"; expected a number or latest", word);
 	if (offset > end)
-		return REJECT(c, -EINVAL, "%s %u ends at offset %lld; offset %s is out of range",
-			      p->topic->name, p->number, (long long)end, word);
+		return why_fail(c->why, -EINVAL,
+				"%s %u ends at offset %lld; offset %s is out of range",
+				p->topic->name, p->number, (long long)end, word);
 	*ret = MAX(offset, part_view(p)->start);
 	return 0;
 }
@@ -253,7 +252,7 @@ static int delete_records(struct control *c, char **args)
 	if (err)
 		return err;
 	if (trim.part->topic->internal)
-		return REJECT(c, -EPERM, "%s is an internal topic", trim.part->topic->name);
+		return why_fail(c->why, -EPERM, "%s is an internal topic", trim.part->topic->name);
 	if (host_check_caller(&c->b->host, c->caller, ACL_OBJECT(ACL_TOPIC, trim.part->topic),
 			      ACL_DELETE, MAY_OWN, c->why))
 		return -EACCES;
@@ -262,8 +261,9 @@ static int delete_records(struct control *c, char **args)
 	if (!c->trims)
 		return -ENOMEM;
 	if (c->trim_cnt == TRIMS_MAX)
-		return REJECT(c, -EINVAL, "one write can delete records from at most %u partitions",
-			      TRIMS_MAX);
+		return why_fail(c->why, -EINVAL,
+				"one write can delete records from at most %u partitions",
+				TRIMS_MAX);
 	err = check_offset(c, trim.part, args[2], &trim.offset);
 	if (!err)
 		c->trims[c->trim_cnt++] = trim;
@@ -273,17 +273,18 @@ static int delete_records(struct control *c, char **args)
 /* Rejects create after another line. control_create() handles a write that starts with it. */
 static int reject_create(struct control *c, char **args)
 {
-	return REJECT(c, -EINVAL, "create must be the only line in its write");
+	return why_fail(c->why, -EINVAL, "create must be the only line in its write");
 }
 
 static int reject_trash(struct control *c, char **args)
 {
-	return REJECT(c, -EINVAL, "purge or restore must be the only line in its write");
+	return why_fail(c->why, -EINVAL, "purge or restore must be the only line in its write");
 }
 
 static int reject_unique(struct control *c, char **args)
 {
-	return REJECT(c, -EINVAL, "a write of unique must contain only that word and a newline");
+	return why_fail(c->why, -EINVAL,
+			"a write of unique must contain only that word and a newline");
 }
 
 /* Sets the advertised address of the Kafka gateway. The last write wins. */
@@ -295,14 +296,14 @@ static int kafka(struct control *c, char **args)
 
 	if (err)
 		return err;
-	if (net_is_mount(b->host.options->node))
-		return REJECT(c, -EOPNOTSUPP,
-			      "a client-only mount has no entry in cluster/brokers");
+	if (host_is_mount(&b->host))
+		return why_fail(c->why, -EOPNOTSUPP,
+				"a client-only mount has no entry in cluster/brokers");
 	if (group_name_check(args[0]) || (!is_none && !strchr(args[0], ':')))
-		return REJECT(c, -EINVAL, "invalid address \"%.100s\"; expected HOST:PORT",
-			      args[0]);
+		return why_fail(c->why, -EINVAL, "invalid address \"%.100s\"; expected HOST:PORT",
+				args[0]);
 	if (args[1] && (is_none || strcmp(args[1], "new") != 0))
-		return REJECT(c, -EINVAL, "usage: kafka HOST:PORT [new]|none");
+		return why_fail(c->why, -EINVAL, "usage: kafka HOST:PORT [new]|none");
 	snprintf(c->kafka.address, sizeof(c->kafka.address), "%s", is_none ? "" : args[0]);
 	*c->kafka.listeners = '\0';
 	c->has_kafka = true;
@@ -313,13 +314,13 @@ static int kafka(struct control *c, char **args)
 static int listeners(struct control *c, char **args)
 {
 	if (!*c->kafka.address)
-		return REJECT(c, -EINVAL,
-			      "listeners must follow kafka HOST:PORT in the same write");
+		return why_fail(c->why, -EINVAL,
+				"listeners must follow kafka HOST:PORT in the same write");
 	if (!place_is_list(word_of(args[0])))
-		return REJECT(c, -EINVAL,
-			      "invalid listeners \"%.100s\"; expected NAME://HOST:PORT,... of at "
-			      "most %d characters",
-			      args[0], PLACE_LIST_MAX);
+		return why_fail(c->why, -EINVAL,
+				"invalid listeners \"%.100s\"; expected NAME://HOST:PORT,... of at "
+				"most %d characters",
+				args[0], PLACE_LIST_MAX);
 	snprintf(c->kafka.listeners, sizeof(c->kafka.listeners), "%s", args[0]);
 	return 0;
 }
@@ -332,10 +333,10 @@ static int pressure(struct control *c, char **args)
 	int err = check_cluster(c, ACL_CLUSTER_ACTION);
 
 	if (!err && !is_http && strcmp(args[0], "kafka") != 0)
-		return REJECT(c, -EINVAL, "unknown gateway \"%.100s\"", args[0]);
+		return why_fail(c->why, -EINVAL, "unknown gateway \"%.100s\"", args[0]);
 	for (unsigned i = 1; !err && i <= MEMORY_EVENT_CNT; i++)
 		if (number(args[i]) < 0 || number(args[i]) > UINT32_MAX)
-			err = REJECT(c, -EINVAL, "invalid count \"%.100s\"", args[i]);
+			err = why_fail(c->why, -EINVAL, "invalid count \"%.100s\"", args[i]);
 	for (unsigned i = 0; !err && i < MEMORY_EVENT_CNT; i++)
 		sums[i] += (uint64_t)number(args[i + 1]);
 	return err;
@@ -367,8 +368,9 @@ static void apply_kafka(struct control *c)
 
 static int features(struct control *c, char **args)
 {
-	if (net_is_mount(c->b->host.options->node))
-		return REJECT(c, -EOPNOTSUPP, "this command must be written on a broker's mount");
+	if (host_is_mount(&c->b->host))
+		return why_fail(c->why, -EOPNOTSUPP,
+				"this command must be written on a broker's mount");
 	c->raises_features = true;
 	return check_cluster(c, ACL_CLUSTER_ACTION);
 }
@@ -384,7 +386,7 @@ static int logins(struct control *c, char **args)
 	bool is_open = !strcmp(args[0], "open");
 
 	if (!is_open && strcmp(args[0], "private") != 0)
-		return REJECT(c, -EINVAL, "usage: logins private|open");
+		return why_fail(c->why, -EINVAL, "usage: logins private|open");
 	c->settings.override_mask |= 1U << OVERRIDE_LOGINS;
 	c->settings.overrides.set |= 1U << OVERRIDE_LOGINS;
 	c->settings.overrides.values[OVERRIDE_LOGINS] = is_open ? LOGINS_OPEN : LOGINS_PRIVATE;
@@ -406,7 +408,8 @@ static int change_settings(struct control *c, struct completion *token)
 {
 	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped ||
 	    c->raises_features || c->repairs_store)
-		return REJECT(c, -EINVAL, "logins and set cannot be combined with other commands");
+		return why_fail(c->why, -EINVAL,
+				"logins and set cannot be combined with other commands");
 	c->settings.kind = METADATA_OVERRIDES;
 	c->settings.actor = metadata_actor_of(c->caller->uid);
 	return broker_propose(c->b, &c->settings, token, c->why);
@@ -419,8 +422,8 @@ static int raise_features(struct control *c, struct completion *token)
 	struct host *host = &c->b->host;
 
 	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped)
-		return REJECT(c, -EINVAL, "%s must be the only command in its write",
-			      c->finalizes ? "finalize" : "features");
+		return why_fail(c->why, -EINVAL, "%s must be the only command in its write",
+				c->finalizes ? "finalize" : "features");
 	if (c->finalizes)
 		return cluster_finalize(host, false, token, c->why);
 	if (metadata_has_new_gateways(metalog_state(host->meta)) || c->b->follower ||
@@ -434,9 +437,9 @@ static int reload_result(struct control *c, char **args)
 {
 	if (!c->b->has_failed_reload)
 		return 0;
-	return REJECT(c, -ENOEXEC,
-		      "the new broker process failed to start, so the previous binary is still "
-		      "serving; see the log");
+	return why_fail(c->why, -ENOEXEC,
+			"the new broker process failed to start, so the previous binary is still "
+			"serving; see the log");
 }
 
 /* The next broker process receives this write again and sends the response. A client of the socket
@@ -449,8 +452,8 @@ static int reload(struct control *c, char **args)
 	if (err)
 		return err;
 	if (!r)
-		return REJECT(
-			c, -EOPNOTSUPP,
+		return why_fail(
+			c->why, -EOPNOTSUPP,
 			"cannot reload: this broker has no supervisor to keep the mount open");
 	if (r->is_again && (r->m->reload == RELAY_DONE || r->m->reload == RELAY_REFUSED))
 		return reload_result(c, args);
@@ -471,15 +474,16 @@ static int resume_object(struct control *c, char **args)
 	while (path && quarantine_at(i) && strcmp(quarantine_at(i), path) != 0)
 		i++;
 	if (!quarantine_at(i))
-		return REJECT(c, -ENOENT, "%s%.300s is quarantined on this broker",
-			      path ? "no " : "nothing", path ?: "");
+		return why_fail(c->why, -ENOENT, "%s%.300s is quarantined on this broker",
+				path ? "no " : "nothing", path ?: "");
 	err = quarantine_lift(path);
 	if (err)
-		return REJECT(c, err, "cannot rewrite the file aborts: %s", log_errno_name(err));
+		return why_fail(c->why, err, "cannot rewrite the file aborts: %s",
+				log_errno_name(err));
 	LOG_AT(LOG_INFO, "broker", 0, "user %u resumes %s", c->caller->uid, args[0]);
 	if (!r)
-		return REJECT(c, -EOPNOTSUPP,
-			      "this broker has no supervisor: restart it to resume");
+		return why_fail(c->why, -EOPNOTSUPP,
+				"this broker has no supervisor: restart it to resume");
 	return reload(c, args);
 }
 
@@ -490,9 +494,10 @@ static int prepare_stop(struct control *c, char **args)
 	else if (args[0] && !strcmp(args[0], "cancel"))
 		c->stop = STOP_CANCEL;
 	else if (args[0])
-		return REJECT(c, -EINVAL, "usage: prepare-stop [force|cancel]");
-	if (!c->b->host.cluster || net_is_mount(c->b->host.options->node))
-		return REJECT(c, -EINVAL, "prepare-stop applies only to a broker of a cluster");
+		return why_fail(c->why, -EINVAL, "usage: prepare-stop [force|cancel]");
+	if (!c->b->host.cluster || host_is_mount(&c->b->host))
+		return why_fail(c->why, -EINVAL,
+				"prepare-stop applies only to a broker of a cluster");
 	c->prepares_stop = true;
 	return check_cluster(c, ACL_CLUSTER_ACTION);
 }
@@ -552,7 +557,7 @@ static int reject_unknown(struct control *c, const char *name)
 		    commands[i].check != reject_unique)
 			len += (size_t)snprintf(known + len, sizeof(known) - len, "%s%s",
 						i ? ", " : "", commands[i].name);
-	return REJECT(c, -EINVAL, "unknown command \"%.15s\"; use: %s", name, known);
+	return why_fail(c->why, -EINVAL, "unknown command \"%.15s\"; use: %s", name, known);
 }
 
 /* Whether the command concerns only this process, so that a bucket mount accepts it. */
@@ -584,9 +589,9 @@ static int do_line(struct control *c, char *line)
 		if (strcmp(commands[i].name, words[0]) != 0)
 			continue;
 		if (c->b->follower && !is_local(&commands[i]))
-			return REJECT(c, -EROFS, READ_ONLY_TEXT);
+			return why_fail(c->why, -EROFS, READ_ONLY_TEXT);
 		if (!accepts_args(&commands[i], cnt - 1))
-			return REJECT(c, -EINVAL, "usage: %s", commands[i].usage);
+			return why_fail(c->why, -EINVAL, "usage: %s", commands[i].usage);
 		return commands[i].check(c, words + 1);
 	}
 	return reject_unknown(c, words[0]);
@@ -603,8 +608,8 @@ static int do_lines(struct control *c, const char *text, size_t len)
 		char line[LINE_MAX_LEN + 1];
 
 		if (line_len > LINE_MAX_LEN || memchr(text + pos, '\0', line_len))
-			return REJECT(c, -EINVAL, "a line must be text of at most %u bytes",
-				      LINE_MAX_LEN);
+			return why_fail(c->why, -EINVAL, "a line must be text of at most %u bytes",
+					LINE_MAX_LEN);
 		memcpy(line, text + pos, line_len);
 		line[line_len] = '\0';
 		err = do_line(c, line);
@@ -621,8 +626,8 @@ static int submit_cluster_change(struct control *c, struct completion *token)
 	if (!c->elect_cnt && !c->job.kind)
 		return 0;
 	if (c->elect_cnt + c->job_cnt + is_assigned + is_trimmed > 1)
-		return REJECT(
-			c, -EINVAL, "%s in its write",
+		return why_fail(
+			c->why, -EINVAL, "%s in its write",
 			c->elect_cnt ? "elect or prefer must be the only command"
 			: c->job_cnt
 				? "add, drain, rebalance, remove or spread must be the only command"
@@ -639,14 +644,16 @@ static int start_audit(struct control *c, struct completion *token)
 				    .audit.action = AUDIT_START };
 
 	if (c->elect_cnt || c->job.kind || c->trim_cnt)
-		return REJECT(c, -EINVAL, "audit start must be the only command in its write");
+		return why_fail(c->why, -EINVAL,
+				"audit start must be the only command in its write");
 	return broker_propose(c->b, &cmd, token, c->why);
 }
 
 static int skip_batches(struct control *c)
 {
 	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit)
-		return REJECT(c, -EINVAL, "skip-corrupt must be the only command in its write");
+		return why_fail(c->why, -EINVAL,
+				"skip-corrupt must be the only command in its write");
 	return transactions_skip_corrupt(&c->b->host, c->skipped, c->caller->uid, true, c->why);
 }
 
@@ -654,7 +661,8 @@ static int start_repair(struct control *c, struct completion *token)
 {
 	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped ||
 	    c->raises_features)
-		return REJECT(c, -EINVAL, "repair-store must be the only command in its write");
+		return why_fail(c->why, -EINVAL,
+				"repair-store must be the only command in its write");
 	LOG_AT(LOG_INFO, "tiered storage", 0, "user %u asks for a repair", c->caller->uid);
 	return tiering_repair(c->b->host.tiering, token, c->why);
 }
@@ -674,7 +682,6 @@ int be_cluster_control(struct host *host, const struct be_caller *caller, const 
 		return trash_control(&c.b->trash, caller, lines, token, why);
 	if (control_is_create(lines.text, lines.len))
 		return control_create(c.b, caller, lines.text, lines.len, token, why);
-	buf_init(&c.job.assigns);
 	err = do_lines(&c, lines.text, lines.len);
 	if (!err && c.settings.override_mask)
 		err = change_settings(&c, token);

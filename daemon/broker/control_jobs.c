@@ -14,8 +14,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define REJECT(why, err, ...) (snprintf((why)->text, sizeof((why)->text), __VA_ARGS__), (err))
-
 /* Warns if only one broker will remain. Topics without an explicit replication.factor then lose
  * their second replica. This is allowed, but the operator should know. */
 static void warn_of_single_replica(struct broker *b, uint32_t leaving)
@@ -56,12 +54,12 @@ static int rebalance(struct broker *b, const struct control_job *job, struct com
 		return metadata_balance(md)->run ? broker_propose(b, &cmd, token, why) : 0;
 	}
 	if (missing)
-		return REJECT(why, -EBUSY, "broker %u is not running: start or remove it first",
-			      missing);
+		return why_fail(why, -EBUSY, "broker %u is not running: start or remove it first",
+				missing);
 	if (job->rebalance == REBALANCE_START)
 		return broker_propose(b, &cmd, token, why);
 	r = broker_check(b, &cmd, message);
-	return r ? REJECT(why, r, "%s", message) : cluster_dry_run(b->host.cluster, token, why);
+	return r ? why_fail(why, r, "%s", message) : cluster_dry_run(b->host.cluster, token, why);
 }
 
 /* Only records the request. The transaction coordinator chooses the moment of the switch. */
@@ -74,8 +72,8 @@ static int spread(struct broker *b, uint32_t uid, struct completion *token, stru
 	if (metadata_is_spread(metalog_state(b->host.meta)))
 		return 0;
 	if (!coordinator_can_spread(&b->host))
-		return REJECT(why, -EINVAL, "spread requires that %s has 2 to %u partitions",
-			      OFFSETS_TOPIC, GROUP_SHARDS_MAX);
+		return why_fail(why, -EINVAL, "spread requires that %s has 2 to %u partitions",
+				OFFSETS_TOPIC, GROUP_SHARDS_MAX);
 	return broker_propose(b, &cmd, token, why);
 }
 
@@ -99,17 +97,18 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 	snprintf(cmd.address, sizeof(cmd.address), "%s", job->address);
 	r = metadata_check_proposal(md, &cmd, message);
 	if (r)
-		return REJECT(why, r, "%s", message);
+		return why_fail(why, r, "%s", message);
 	if (job->kind == METADATA_REMOVE && !cluster_can_spare(md, job->node))
-		return REJECT(why, -EBUSY,
-			      "removing broker %u would leave no majority of voters running; start "
-			      "or remove the stopped brokers first",
-			      job->node);
+		return why_fail(
+			why, -EBUSY,
+			"removing broker %u would leave no majority of voters running; start "
+			"or remove the stopped brokers first",
+			job->node);
 	/* Adding a drained broker needs no new connection. It simply hosts replicas again. */
 	if (job->kind == METADATA_ADD && (!known || known->duty != DUTY_DRAINS)) {
 		r = cluster_meet_at(b->host.cluster, job->node, job->address);
 		if (r == -EINVAL)
-			return REJECT(
+			return why_fail(
 				why, r,
 				"%.150s is not a HOST:PORT that this broker may "
 				"connect to%s",
@@ -118,8 +117,8 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 					? ""
 					: "; without --certs the address must be on this machine");
 		if (r)
-			return REJECT(why, r,
-				      "the cluster already has the maximum number of brokers");
+			return why_fail(why, r,
+					"the cluster already has the maximum number of brokers");
 	}
 	if (job->kind == METADATA_DRAIN || job->kind == METADATA_REMOVE)
 		warn_of_single_replica(b, job->node);

@@ -6,11 +6,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-static bool is_mount(const struct host *host)
-{
-	return net_is_mount(host->options->node);
-}
-
 static bool is_shared(const struct host *host)
 {
 	return host->cluster &&
@@ -81,7 +76,7 @@ void shared_settings_apply(const struct host *host, bool is_dynamic, struct conf
 		return;
 	config_shared(&host->options->config, &own);
 	/* A client-only mount can restrict its own callers, but it stores no records. */
-	for (unsigned i = 0; is_mount(host) && i < OVERRIDE_CNT; i++)
+	for (unsigned i = 0; host_is_mount(host) && i < OVERRIDE_CNT; i++)
 		if (override_setting(i).safer != SAFER_LOWER)
 			own.set &= ~(1ULL << i);
 	metadata_shared_settings(md, host->options->node, &own, is_dynamic, &shared);
@@ -136,9 +131,9 @@ void shared_settings_health(const struct host *host, struct health *h)
 	config_shared(&host->config, &actual);
 	ignored = overrides_differences(&own, &actual);
 	/* A dynamic setting is meant to replace a default. */
-	ignored &= given | (is_mount(host) ? 0
-					   : ~(metadata_find_overrides(md, 0)->set |
-					       (dynamic ? dynamic->set : 0)));
+	ignored &= given | (host_is_mount(host) ? 0
+						: ~(metadata_find_overrides(md, 0)->set |
+						    (dynamic ? dynamic->set : 0)));
 	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
 		if (!(ignored >> i & 1))
 			continue;

@@ -96,7 +96,7 @@ static bool admit(void *ctx, const struct net_self *peer, char ret_sentence[SENT
 	else if (peer->node == c->self.node || !peer->node)
 		snprintf(ret_sentence, SENTENCE_MAX, "this broker already has node ID %u",
 			 c->self.node);
-	else if (!cluster_is_none(peer->cluster_id) && !cluster_is_none(c->self.cluster_id) &&
+	else if (!metadata_is_zero(peer->cluster_id) && !metadata_is_zero(c->self.cluster_id) &&
 		 memcmp(peer->cluster_id, c->self.cluster_id, 16) != 0)
 		snprintf(ret_sentence, SENTENCE_MAX, "%s",
 			 net_is_mount(peer->node)
@@ -144,8 +144,6 @@ int cluster_open(const struct broker_options *o, struct store *s, struct cluster
 	c->self.node = o->node;
 	c->self.incarnation = store_incarnation(s);
 	memcpy(c->self.directory_id, store_directory_id(s), 16);
-	buf_init(&c->out);
-	buf_init(&c->changes);
 	codec_queue_init(&c->compressing);
 	codec_queue_init(&c->expanding);
 	r = quorum_is_empty(s, &c->is_empty);

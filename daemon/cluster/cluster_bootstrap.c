@@ -33,7 +33,7 @@ static bool has_cluster(const struct cluster *c, const struct peer *p)
 	/* A mount gets no WIRE_STATE, but a broker repeats its handshake when it joins a
 	 * cluster. */
 	if (is_mount(c))
-		return p->is_met && !cluster_is_none(p->self.cluster_id);
+		return p->is_met && !metadata_is_zero(p->self.cluster_id);
 	return p->has_state && p->is_met && !p->state.is_empty && !net_is_mount(p->node);
 }
 
@@ -68,7 +68,7 @@ int cluster_find(struct cluster *c, char *sentence)
 			return 0;
 		}
 		if (p->is_met && !p->has_state && !net_is_mount(p->node) &&
-		    !cluster_is_none(p->self.cluster_id)) {
+		    !metadata_is_zero(p->self.cluster_id)) {
 			request_states(c);
 			warn_not_reached(c, p);
 			return -EAGAIN;

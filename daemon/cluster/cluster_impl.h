@@ -248,14 +248,6 @@ void cluster_send_with(struct cluster *c, uint32_t node, const void *data, size_
 void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, size_t len);
 /* Whether the send queue for that broker has room for more fetched records. */
 bool cluster_has_room(const struct cluster *c, uint32_t node);
-
-/* Whether a cluster ID or a directory ID is unset. */
-static inline bool cluster_is_none(const uint8_t id[16])
-{
-	static const uint8_t none[16];
-
-	return !memcmp(id, none, 16);
-}
 /* Send this broker's identity to all peers, and its bootstrap state to one peer. */
 void cluster_introduce(struct cluster *c);
 void cluster_send_state(struct cluster *c, uint32_t node);

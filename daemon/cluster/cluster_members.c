@@ -29,7 +29,7 @@ bool members_is_duplicate(struct cluster *c, const struct peer *p)
 	bool has_announced = b && p->other_for && p->other_for == b->incarnation;
 
 	if (!b || !*b->address || !strcmp(b->address, has_announced ? p->other : p->address) ||
-	    cluster_is_none(b->directory_id) || !memcmp(b->directory_id, p->self.directory_id, 16))
+	    metadata_is_zero(b->directory_id) || !memcmp(b->directory_id, p->self.directory_id, 16))
 		return false;
 	if (p->is_met) {
 		wire_put_peer(&c->out, p->node);

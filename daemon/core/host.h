@@ -16,6 +16,7 @@
 #include "lib/base/log.h"
 #include "lib/base/serials.h"
 #include "lib/base/time/timer.h"
+#include "lib/net/net.h"
 #include "lib/protocol/place.h"
 #include "lib/quota/memory.h"
 #include "raft/metalog/metalog.h"
@@ -179,6 +180,23 @@ static inline void host_wake(struct host *host)
 	timers_wake_at(&host->timers, 0);
 }
 
+static inline const struct metadata *host_metadata(const struct host *host)
+{
+	return metalog_state(host->meta);
+}
+
+/* The monotonic time of this round. */
+static inline int64_t host_round_ms(const struct host *host)
+{
+	return host->mono_us / 1000;
+}
+
+/* Whether this process is a client-only mount. */
+static inline bool host_is_mount(const struct host *host)
+{
+	return net_is_mount(host->options->node);
+}
+
 /* Reads CLOCK_MONOTONIC. */
 int64_t host_mono_us(void);
 /* The cluster ID as Kafka shows it, in URL-safe base64 without padding. */
@@ -223,8 +241,6 @@ bool host_hides_topics(const struct host *host, const struct identity *who);
 /* Whether the user is a login under `logins private`. The mode bits for others grant such a user
  * nothing, and it sees only the objects that it may describe. */
 bool host_confines(const struct host *host, const struct identity *who);
-enum acl_verdict host_decide(const struct host *host, const struct identity *who,
-			     const struct acl_object *on, enum acl_op op, unsigned want);
 /* These fail with -EACCES and the message of host_explain(). The last one also adds it to `errors`,
  * because the request of a Kafka client does not pass through the mount. */
 MUST_CHECK int host_check(const struct host *host, const struct identity *who,

@@ -51,8 +51,8 @@ static bool is_outside_scope(const struct host *host, const struct identity *who
 	       (!id_list_has(&scope->uids, who->uid) || !id_scope_has_group(scope, who->gid));
 }
 
-enum acl_verdict host_decide(const struct host *host, const struct identity *who,
-			     const struct acl_object *on, enum acl_op op, unsigned want)
+static enum acl_verdict host_decide(const struct host *host, const struct identity *who,
+				    const struct acl_object *on, enum acl_op op, unsigned want)
 {
 	bool is_confined = on->type && on->type != ACL_CLUSTER && host_confines(host, who);
 	struct acl_object effective = acl_effective(*on, is_confined || host_ignores_others(host));

@@ -15,37 +15,31 @@
 /* Bounds a response. If a batch has more invalid records, none is named. */
 #define INVALID_RECORDS_MAX 1024U
 
-static int reject(struct be_why *why, int error, const char *message)
-{
-	snprintf(why->text, sizeof(why->text), "%s", message);
-	return error;
-}
-
 /* The gateway has rejected the batch with the error -verdict. */
 static int relay_verdict(int64_t verdict, struct be_why *why)
 {
 	switch (verdict) {
 	case -ERROR_UNSUPPORTED_FOR_MESSAGE_FORMAT:
-		return reject(
+		return why_fail(
 			why, ERROR_UNSUPPORTED_FOR_MESSAGE_FORMAT,
 			"unsupported message format; use record batches (Kafka 0.11 or later)");
 	case -ERROR_MESSAGE_TOO_LARGE:
-		return reject(why, ERROR_MESSAGE_TOO_LARGE,
-			      "the batch is too large after decompression");
+		return why_fail(why, ERROR_MESSAGE_TOO_LARGE,
+				"the batch is too large after decompression");
 	case -ERROR_UNSUPPORTED_COMPRESSION:
-		return reject(
+		return why_fail(
 			why, ERROR_UNSUPPORTED_COMPRESSION,
 			"the compression codec is unknown, or too new for the request's version");
 	case -ERROR_INVALID_RECORD:
-		return reject(why, ERROR_INVALID_RECORD,
-			      "expected exactly one batch per partition");
+		return why_fail(why, ERROR_INVALID_RECORD,
+				"expected exactly one batch per partition");
 	case -ERROR_CORRUPT_MESSAGE:
-		return reject(why, ERROR_CORRUPT_MESSAGE,
-			      "the batch is incomplete, its CRC-32C is wrong, or it cannot be "
-			      "decompressed");
+		return why_fail(why, ERROR_CORRUPT_MESSAGE,
+				"the batch is incomplete, its CRC-32C is wrong, or it cannot be "
+				"decompressed");
 	default:
-		return reject(why, ERROR_NOT_LEADER,
-			      "the gateway has no room for the batch; retry");
+		return why_fail(why, ERROR_NOT_LEADER,
+				"the gateway has no room for the batch; retry");
 	}
 }
 
@@ -66,19 +60,19 @@ static int check_head(struct wire_batch *b, struct word batch, bool is_transacti
 	if (verdict < 0)
 		return relay_verdict(verdict, why);
 	if (wire_get_unpacked(batch.text, batch.len, b, &fault))
-		return reject(why, ERROR_CORRUPT_MESSAGE, fault);
+		return why_fail(why, ERROR_CORRUPT_MESSAGE, "%s", fault);
 	if ((b->len != batch.len && !intake_has_original(b, batch)) || b->attributes & WIRE_CONTROL)
-		return reject(why, ERROR_INVALID_RECORD,
-			      "expected exactly one batch per partition, and no control batch");
+		return why_fail(why, ERROR_INVALID_RECORD,
+				"expected exactly one batch per partition, and no control batch");
 	if (!b->cnt)
-		return reject(why, ERROR_INVALID_RECORD, "the batch has no records");
+		return why_fail(why, ERROR_INVALID_RECORD, "the batch has no records");
 	if (b->len > WIRE_PRODUCED_MAX || b->cnt > BATCH_RECORD_CNT_MAX)
-		return reject(why, ERROR_MESSAGE_TOO_LARGE,
-			      "the batch has too many bytes or records");
+		return why_fail(why, ERROR_MESSAGE_TOO_LARGE,
+				"the batch has too many bytes or records");
 	if (!(b->attributes & WIRE_TRANSACTIONAL) == is_transactional)
-		return reject(why, ERROR_INVALID_REQUEST,
-			      "the batch's transactional flag does not match the request's "
-			      "transactional ID");
+		return why_fail(why, ERROR_INVALID_REQUEST,
+				"the batch's transactional flag does not match the request's "
+				"transactional ID");
 	return ERROR_NONE;
 }
 
@@ -145,9 +139,9 @@ int intake_decode(struct intake *in, const struct request *r, const struct be_pa
 	in->original = (struct word){ batch.text + in->head.len, batch.len - in->head.len };
 	err = decode_records(in);
 	if (err)
-		return reject(why, request_error(err),
-			      err == -ENOMEM ? "out of memory"
-					     : "a record of the batch is malformed");
+		return why_fail(why, request_error(err),
+				err == -ENOMEM ? "out of memory"
+					       : "a record of the batch is malformed");
 	err = check_records(in, p, r->host->now_ms, why);
 	return err ? request_error(err) : ERROR_NONE;
 }
@@ -227,10 +221,10 @@ int intake_take(struct intake *in, const struct request *r, const struct be_part
 	if (in->is_summarized)
 		return ERROR_NONE;
 	if (r->connection && !r->connection->stream->is_trusted)
-		return reject(why, ERROR_NOT_LEADER, "this gateway must send the records; retry");
+		return why_fail(why, ERROR_NOT_LEADER, "this gateway must send the records; retry");
 	err = expand(in);
 	if (err)
-		return reject(why, request_error(err), "cannot decompress the batch");
+		return why_fail(why, request_error(err), "cannot decompress the batch");
 	err = check_records(in, p, r->host->now_ms, why);
 	return err ? request_error(err) : ERROR_NONE;
 }

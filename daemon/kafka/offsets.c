@@ -175,7 +175,7 @@ static void out_offset_list(struct call *q, int32_t max_cnt, int64_t offset)
 		out_i64(q, offset);
 }
 
-static int list_partition(struct request *r, const struct be_topic *t, int error)
+static void list_partition(struct request *r, const struct be_topic *t, int error, void *is_again)
 {
 	struct call *q = &r->q;
 	struct found f = nothing;
@@ -200,39 +200,14 @@ static int list_partition(struct request *r, const struct be_topic *t, int error
 	if (q->version >= 4)
 		out_i32(q, f.epoch);
 	out_tags(q);
-	return error;
+	*(bool *)is_again |= error == AGAIN;
 }
 
-/* Both requests have the same outline. `each` handles one partition, and returns its error. */
-static void for_each_partition(struct request *r,
-			       int (*each)(struct request *r, const struct be_topic *t, int error))
+static void for_each_partition(struct request *r, request_visit *visit)
 {
-	struct call *q = &r->q;
-	int32_t topic_cnt = in_cnt(q);
-	uint32_t total = 0;
 	bool is_again = false;
 
-	out_cnt(q, MAX(topic_cnt, 0));
-	for (; topic_cnt > 0 && !q->in.err; topic_cnt--) {
-		struct topic_key key;
-		struct be_topic *t;
-		int32_t cnt;
-		int error;
-
-		in_topic_key(q, false, &key);
-		error = request_topic(r, &key, ACL_DESCRIBE, MAY_READ, &t);
-		cnt = in_cnt(q);
-		total += (uint32_t)MAX(cnt, 1);
-		if (total > REQUEST_PARTITIONS_MAX)
-			q->in.err = -EMSGSIZE;
-		out_topic_key(q, false, &key);
-		out_cnt(q, MAX(cnt, 0));
-		for (; cnt > 0 && !q->in.err; cnt--)
-			is_again = each(r, t, error) == AGAIN || is_again;
-		in_tags(q);
-		out_tags(q);
-	}
-	out_tags(q);
+	request_walk(r, ACL_DESCRIBE, visit, &is_again);
 	if (is_again)
 		request_restart(r);
 }
@@ -335,7 +310,7 @@ static int find_epoch(struct request *r, struct be_partition *p, int32_t known, 
 	return epoch < current ? ERROR_NOT_LEADER : ERROR_NONE;
 }
 
-static int end_partition(struct request *r, const struct be_topic *t, int error)
+static void end_partition(struct request *r, const struct be_topic *t, int error, void *is_again)
 {
 	struct call *q = &r->q;
 	struct found f = nothing;
@@ -350,7 +325,7 @@ static int end_partition(struct request *r, const struct be_topic *t, int error)
 	out_i32(q, f.epoch);
 	out_i64(q, f.offset);
 	out_tags(q);
-	return error;
+	*(bool *)is_again |= error == AGAIN;
 }
 
 void offsets_epoch_end(struct request *r)

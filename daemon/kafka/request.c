@@ -425,6 +425,35 @@ int request_topic(const struct request *r, const struct topic_key *key, enum acl
 	return ERROR_NONE;
 }
 
+void request_walk(struct request *r, enum acl_op op, request_visit *visit, void *ctx)
+{
+	struct call *q = &r->q;
+	int32_t topic_cnt = in_cnt(q);
+	uint32_t total = 0;
+
+	out_cnt(q, MAX(topic_cnt, 0));
+	for (; topic_cnt > 0 && !q->in.err; topic_cnt--) {
+		struct topic_key key;
+		struct be_topic *t;
+		int32_t cnt;
+		int error;
+
+		in_topic_key(q, false, &key);
+		error = request_topic(r, &key, op, MAY_READ, &t);
+		cnt = in_cnt(q);
+		total += (uint32_t)MAX(cnt, 1);
+		if (total > REQUEST_PARTITIONS_MAX)
+			q->in.err = -EMSGSIZE;
+		out_topic_key(q, false, &key);
+		out_cnt(q, MAX(cnt, 0));
+		for (; cnt > 0 && !q->in.err; cnt--)
+			visit(r, t, error, ctx);
+		in_tags(q);
+		out_tags(q);
+	}
+	out_tags(q);
+}
+
 struct be_partition *topic_partition(const struct be_topic *t, int32_t number)
 {
 	return number >= 0 && (uint32_t)number < t->part_cnt ? t->parts[number] : NULL;

@@ -159,6 +159,10 @@ struct be_topic *request_find_topic(const struct request *r, struct word name);
 /* Finds the topic and checks request_may(). Returns a Kafka error code. Takes no reference. */
 int request_topic(const struct request *r, const struct topic_key *key, enum acl_op op,
 		  unsigned want, struct be_topic **ret);
+/* Decodes an array of topics with their partitions, and ends the response with the same array.
+ * `visit` reads and writes one partition. `error` is the result of request_topic(). */
+typedef void request_visit(struct request *r, const struct be_topic *t, int error, void *ctx);
+void request_walk(struct request *r, enum acl_op op, request_visit *visit, void *ctx);
 /* Returns NULL if there is no such partition. */
 struct be_partition *topic_partition(const struct be_topic *t, int32_t number);
 /* Call before a write. Returns true if this broker is isolated and could not commit it. */

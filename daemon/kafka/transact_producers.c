@@ -84,9 +84,10 @@ static void out_writers(struct call *q, const struct writers *all, const struct 
 }
 
 /* `all` is NULL if the coordinator is unavailable. Clients retry only after NOT_LEADER. */
-static void out_partition(struct call *q, const struct writers *all, const struct be_topic *t,
-			  int error)
+static void out_partition(struct request *r, const struct be_topic *t, int error, void *ctx)
 {
+	const struct writers *all = ctx;
+	struct call *q = &r->q;
 	int32_t number = in_i32(q);
 	const struct be_partition *p = error ? NULL : topic_partition(t, number);
 
@@ -98,39 +99,14 @@ static void out_partition(struct call *q, const struct writers *all, const struc
 	else
 		out_writers(q, all, p);
 	out_tags(q);
+	transact_limit_response(r);
 }
 
 /* Decodes the request and writes the whole response. */
-static void out_topics(struct request *r, const struct writers *all)
+static void out_topics(struct request *r, struct writers *all)
 {
-	struct call *q = &r->q;
-	int32_t topic_cnt = in_cnt(q);
-	uint32_t total = 0;
-
-	out_i32(q, 0); /* throttle time */
-	out_cnt(q, MAX(topic_cnt, 0));
-	for (; topic_cnt > 0 && !q->in.err; topic_cnt--) {
-		struct topic_key key;
-		struct be_topic *t;
-		int32_t cnt;
-		int error;
-
-		in_topic_key(q, false, &key);
-		error = request_topic(r, &key, ACL_READ, MAY_READ, &t);
-		cnt = in_cnt(q);
-		total += (uint32_t)MAX(cnt, 1);
-		if (total > REQUEST_PARTITIONS_MAX)
-			q->in.err = -EMSGSIZE;
-		out_topic_key(q, false, &key);
-		out_cnt(q, MAX(cnt, 0));
-		for (; cnt > 0 && !q->in.err; cnt--) {
-			out_partition(q, all, t, error);
-			transact_limit_response(r);
-		}
-		in_tags(q);
-		out_tags(q);
-	}
-	out_tags(q);
+	out_i32(&r->q, 0); /* throttle time */
+	request_walk(r, ACL_READ, out_partition, all);
 }
 
 static int run_writers(struct request *r, struct transact_job *job)

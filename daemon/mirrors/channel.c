@@ -112,7 +112,7 @@ static void start(struct link *l)
 					  .data = word_of(l->text) };
 	int r = t->open(t->ctx, l->name, &c->process, c->failure);
 
-	c->heard_ms = mirrors_now(l->all);
+	c->heard_ms = host_round_ms(l->all->host);
 	c->start_ms = c->heard_ms + BACKOFF_LONG_MS;
 	c->hash = c->wanted_hash;
 	if (!r)
@@ -132,7 +132,7 @@ static void start(struct link *l)
 bool channel_supervise(struct link *l, bool is_needed)
 {
 	struct channel *c = &l->channel;
-	int64_t now_ms = mirrors_now(l->all);
+	int64_t now_ms = host_round_ms(l->all->host);
 	bool is_current, ends;
 
 	is_needed = !*l->invalid && (is_needed || !list_is_empty(&c->queries));
@@ -202,7 +202,7 @@ size_t channel_peek(struct link *l, struct mirror_message *ret)
 			fail(l, "has sent a malformed message");
 		if (len <= 0 || ret->type < MIRROR_SKIP)
 			break;
-		c->heard_ms = mirrors_now(l->all);
+		c->heard_ms = host_round_ms(l->all->host);
 		if (ret->type < MIRROR_REPLY)
 			return (size_t)len;
 		if (ret->type == MIRROR_REPLY)
@@ -255,7 +255,7 @@ static bool is_small(const struct link *l, int64_t len)
 static void grant(struct link *l)
 {
 	struct channel *c = &l->channel;
-	int64_t window = window_of(l), rate = rate_of(l), now_ms = mirrors_now(l->all);
+	int64_t window = window_of(l), rate = rate_of(l), now_ms = host_round_ms(l->all->host);
 	int64_t len = window - c->credit - c->held_len;
 	int64_t earned = rate * MIN(now_ms - c->refill_ms, (int64_t)1000) / 1000;
 
@@ -289,7 +289,7 @@ void channel_flush(struct link *l)
 						      c->out.len - c->out_pos);
 
 		if (len == -EAGAIN) {
-			mirrors_wake_at(l->all, mirrors_now(l->all) + 1);
+			mirrors_wake_at(l->all, host_round_ms(l->all->host) + 1);
 			return;
 		}
 		if (len < 0)
@@ -304,5 +304,5 @@ void channel_flush(struct link *l)
 	mirrors_wake_at(l->all, MAX(c->heard_ms, (int64_t)0) + SILENCE_MS + 1);
 	/* No event reports that records are committed, or that the rate allows more. */
 	if (c->credit <= window_of(l) / 2)
-		mirrors_wake_at(l->all, mirrors_now(l->all) + (c->held_len ? 2 : 20));
+		mirrors_wake_at(l->all, host_round_ms(l->all->host) + (c->held_len ? 2 : 20));
 }

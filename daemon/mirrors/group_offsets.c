@@ -27,11 +27,6 @@ static void add_change(const struct link *l, const struct mirror_row *row, struc
 	buf_put(changes, &change, sizeof(change));
 }
 
-static int reject(struct be_why *why, int err, const char *text)
-{
-	return why_fail(why, err, "%s", text);
-}
-
 /* Applies requests in the order in which they were sent, also by different stewards. */
 static int admit(struct link *l, const struct forwarded *head, struct be_why *why)
 {
@@ -39,10 +34,10 @@ static int admit(struct link *l, const struct forwarded *head, struct be_why *wh
 
 	if (!l || !link_metadata(l) || !l->all->host->groups ||
 	    metadata_applied_index(md) < (uint64_t)head->offset)
-		return reject(why, -EAGAIN, "the coordinator has not applied the metadata yet");
+		return why_fail(why, -EAGAIN, "the coordinator has not applied the metadata yet");
 	if ((uint64_t)head->epoch < metadata_applied_term(md) ||
 	    (head->epoch == l->offsets_term && head->id < l->offsets_id))
-		return reject(why, -EAGAIN, "the request is outdated");
+		return why_fail(why, -EAGAIN, "the request is outdated");
 	l->offsets_term = head->epoch;
 	l->offsets_id = head->id;
 	return 0;
@@ -59,7 +54,7 @@ static int serve(struct mirrors *all, const struct forwarded *head, struct curso
 	int r;
 
 	if (!mirror_row_next(&rows, &row) || !group_name_of(row.key, name))
-		return reject(why, -EINVAL, "the group ID is invalid");
+		return why_fail(why, -EINVAL, "the group ID is invalid");
 	l = mirrors_find_link(all, (uint64_t)row.num[1]);
 	r = admit(l, head, why);
 	if (r)
@@ -75,8 +70,8 @@ static int serve(struct mirrors *all, const struct forwarded *head, struct curso
 	import.cnt = changes.len / sizeof(*import.v);
 	r = buf_err(&changes);
 	if (r)
-		reject(why, r,
-		       r == -EMSGSIZE ? "an offset's metadata is too long" : "out of memory");
+		why_fail(why, r,
+			 r == -EMSGSIZE ? "an offset's metadata is too long" : "out of memory");
 	else if (import.cnt)
 		r = coordinator_import(all->host->groups, &import, why);
 	buf_fini(&changes);
@@ -146,7 +141,7 @@ void group_request_send(struct link *l, struct group_request *q)
 		host->ops->forward(host, node, &head, q->rows.data, q->rows.len);
 		q->err = -EINPROGRESS;
 		q->id = head.id;
-		q->sent_ms = mirrors_now(all);
+		q->sent_ms = host_round_ms(all->host);
 		list_put(&all->group_requests, &q->entry);
 	}
 }

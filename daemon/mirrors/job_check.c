@@ -6,9 +6,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* Topics per query. */
-#define CHUNK_CNT 32U
-
 static int shown(struct word w)
 {
 	return (int)MIN(w.len, (size_t)255);
@@ -21,14 +18,6 @@ static void report_conflict(struct run *r, const char *kind, const char *name, c
 }
 
 /* ---- Topics ---- */
-
-static const struct source_topic *chunk_at(const struct run *r, size_t idx)
-{
-	size_t pos = r->work_pos + 4 * idx;
-
-	return idx < CHUNK_CNT && pos < r->work.len ? run_topic_at(r, le32_load(r->work.data + pos))
-						    : NULL;
-}
 
 static void report_settings(struct run *r, const struct source_topic *s)
 {
@@ -142,13 +131,13 @@ static int stage_check_topics(struct run *r)
 	} else if (!r->phase && report_unused_patterns(r)) {
 		return -ENOMEM;
 	}
-	for (size_t i = 0; r->phase && (s = chunk_at(r, i)); i++)
+	for (size_t i = 0; r->phase && (s = run_chunk_at(r, i)); i++)
 		report_topic(r, s);
-	r->work_pos += r->phase ? (size_t)4 * CHUNK_CNT : 0;
+	r->work_pos += r->phase ? (size_t)4 * RUN_CHUNK_CNT : 0;
 	buf_reset(&r->scratch);
-	for (size_t i = 0; (s = chunk_at(r, i)); i++)
+	for (size_t i = 0; (s = run_chunk_at(r, i)); i++)
 		mirror_row_put(&r->scratch, &(struct mirror_row){ .name = word_of(s->name) });
-	return chunk_at(r, 0) ? run_ask(r, QUERY_SETTINGS, &r->scratch) : buf_err(&r->work);
+	return run_chunk_at(r, 0) ? run_ask(r, QUERY_SETTINGS, &r->scratch) : buf_err(&r->work);
 }
 
 /* Compare stage_pin_source(). It must directly follow stage_read_topics. */

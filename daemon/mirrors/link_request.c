@@ -155,7 +155,7 @@ static void finish_removal(struct link_request *q)
 static void check_controller(struct link_request *q)
 {
 	const struct host *host = q->all->host;
-	int64_t now_ms = mirrors_now(q->all);
+	int64_t now_ms = host_round_ms(q->all->host);
 
 	if (!host->cluster || host->ops->controller(host))
 		q->unheard_ms = 0;

@@ -59,7 +59,8 @@ static void check_topic(const struct mirror_topic *t, struct health *h)
 		if (!t->pulls[i] || !pull_describe(t->pulls[i], false, &row))
 			continue;
 		if (row.fetch_age_ms < 0)
-			row.fetch_age_ms = mirrors_now(t->link->all) - t->pulls[i]->created_ms;
+			row.fetch_age_ms =
+				host_round_ms(t->link->all->host) - t->pulls[i]->created_ms;
 		check_row(t->link, t->topic, &row, h);
 	}
 }
@@ -113,7 +114,7 @@ static void check_link(const struct link *l, struct health *h)
 		health_report(h, HEALTH_LINK_FAILING, link, 0, "%s", link_failure(l));
 	if (!l->steward || !l->settings.text[LINK_GROUPS].len)
 		return;
-	age_ms = mirrors_now(l->all) - (l->steward->offsets_ms ?: l->steward->since_ms);
+	age_ms = host_round_ms(l->all->host) - (l->steward->offsets_ms ?: l->steward->since_ms);
 	if (health_is_overdue(age_ms, l->settings.num[LINK_SYNC_INTERVAL_MS]))
 		health_report(h, HEALTH_MIRROR_OFFSETS_STALE, link, 0,
 			      "after a failover, consumers would repeat %s of records",

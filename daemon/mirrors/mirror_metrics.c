@@ -43,10 +43,10 @@ static bool measure(const struct mirror_topic *t, int64_t gauges[GAUGE_CNT], uns
 		if (row.status == STATUS_PAUSED)
 			continue;
 		/* A partition that has never been fetched must raise the alert too. */
-		gauges[FETCH_AGE_MS] =
-			MAX(gauges[FETCH_AGE_MS],
-			    row.fetch_age_ms >= 0 ? row.fetch_age_ms
-						  : mirrors_now(t->link->all) - p->created_ms);
+		gauges[FETCH_AGE_MS] = MAX(
+			gauges[FETCH_AGE_MS],
+			row.fetch_age_ms >= 0 ? row.fetch_age_ms
+					      : host_round_ms(t->link->all->host) - p->created_ms);
 	}
 	return has_any;
 }
@@ -156,7 +156,7 @@ void mirrors_metrics(struct mirrors *all, struct buf *out)
 		if (!l->steward || !is_running(l) || !l->settings.text[LINK_GROUPS].len)
 			continue;
 		buf_printf(out, "topicfs_link_offsets_age_seconds{link=\"%s\"}", l->name);
-		put_seconds(out,
-			    mirrors_now(all) - (l->steward->offsets_ms ?: l->steward->since_ms));
+		put_seconds(out, host_round_ms(all->host) -
+					 (l->steward->offsets_ms ?: l->steward->since_ms));
 	}
 }

@@ -276,11 +276,12 @@ unsigned mirrors_step(struct mirrors *all)
 			buf_fini(&all->headers);
 		}
 		if (all->is_held || all->is_outdated)
-			mirrors_wake_at(all, mirrors_now(all) + (all->is_held ? 1 : POLL_MS));
+			mirrors_wake_at(all,
+					host_round_ms(all->host) + (all->is_held ? 1 : POLL_MS));
 	}
 	if (!list_is_empty(&all->requests)) {
 		requests_step(all);
-		mirrors_wake_at(all, mirrors_now(all) + POLL_MS);
+		mirrors_wake_at(all, host_round_ms(all->host) + POLL_MS);
 	}
 	return cnt;
 }

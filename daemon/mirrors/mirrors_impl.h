@@ -103,11 +103,6 @@ static inline const struct metadata *mirrors_metadata(const struct mirrors *all)
 	return metalog_state(all->host->meta);
 }
 
-static inline int64_t mirrors_now(const struct mirrors *all)
-{
-	return all->host->mono_us / 1000;
-}
-
 /* Makes mirrors_step() run again by that time. */
 static inline void mirrors_wake_at(const struct mirrors *all, int64_t due_ms)
 {

@@ -64,7 +64,7 @@ static void set_phase(struct pull *p, enum pull_phase phase)
 
 void pull_retry(struct pull *p, int64_t delay_ms)
 {
-	int64_t now_ms = mirrors_now(p->link->all);
+	int64_t now_ms = host_round_ms(p->link->all->host);
 
 	set_phase(p, PULL_PENDING);
 	p->since_ms = now_ms;
@@ -96,7 +96,7 @@ void pull_mark(struct pull *p, struct mirror_mark mark)
 void pull_mark_until_applied(struct pull *p, struct mirror_mark mark)
 {
 	pull_mark(p, mark);
-	p->due_ms = mirrors_now(p->link->all) + REPEAT_MS;
+	p->due_ms = host_round_ms(p->link->all->host) + REPEAT_MS;
 }
 
 void pull_rest(struct pull *p)
@@ -216,7 +216,7 @@ static void step_pending(struct pull *p, int64_t now_ms)
 static void step_all_pending(struct link *l)
 {
 	struct pulls *all = &l->pulls;
-	int64_t now_ms = mirrors_now(l->all), until_us = host_mono_us() + SLICE_US;
+	int64_t now_ms = host_round_ms(l->all->host), until_us = host_mono_us() + SLICE_US;
 	struct list todo;
 	unsigned cnt = 0;
 
@@ -264,7 +264,7 @@ void pulls_step(struct link *l)
 	}
 	if ((!all->marks.len && !buf_err(&all->marks)) || !timers_is_due(timers, all->marks_ms))
 		return;
-	all->marks_ms = mirrors_now(l->all) + MARKS_MS;
+	all->marks_ms = host_round_ms(l->all->host) + MARKS_MS;
 	if (all->wants_term)
 		metalog_raise_term(l->all->host->meta);
 	all->wants_term = false;
@@ -300,7 +300,7 @@ static struct pull *pull_new(struct link *l, struct be_partition *part)
 			    .slot = slot,
 			    .node_idx = -1,
 			    .known_end = -1,
-			    .created_ms = mirrors_now(l->all),
+			    .created_ms = host_round_ms(l->all->host),
 			    .source_start = -1,
 			    .source_stable_end = -1,
 			    .source_end = -1 };

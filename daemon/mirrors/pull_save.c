@@ -100,7 +100,7 @@ static int copy_slice(struct pull *p, const struct metadata_topic *from,
 			return got.err == -EAGAIN ? -EIO : got.err;
 		}
 		r = copy(p, &got, &cost, why);
-		p->since_ms = mirrors_now(p->link->all);
+		p->since_ms = host_round_ms(p->link->all->host);
 	}
 	return r ?: -EAGAIN;
 }

@@ -66,7 +66,7 @@ void pull_set_trouble(struct pull *p, enum mirror_status trouble, struct word re
 {
 	if (trouble != p->trouble) {
 		p->trouble = trouble;
-		p->troubled_ms = mirrors_now(p->link->all);
+		p->troubled_ms = host_round_ms(p->link->all->host);
 		list_remove(&p->troubled);
 		if (trouble != STATUS_MIRRORING)
 			list_put(&p->link->pulls.troubled, &p->troubled);
@@ -200,7 +200,7 @@ static void follow_starts(struct link *l)
 
 void pulls_do_chores(struct link *l)
 {
-	int64_t now_ms = mirrors_now(l->all);
+	int64_t now_ms = host_round_ms(l->all->host);
 
 	if (!list_is_empty(&l->pulls.troubled) || !list_is_empty(&l->pulls.untrimmed))
 		mirrors_wake_at(l->all, l->pulls.chores_ms);

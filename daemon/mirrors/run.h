@@ -139,7 +139,7 @@ static inline const struct metadata *run_metadata(const struct run *r)
 
 static inline int64_t run_now(const struct run *r)
 {
-	return mirrors_now(r->link->all);
+	return host_round_ms(r->link->all->host);
 }
 
 static inline const struct source_topic *run_topic_at(const struct run *r, size_t idx)
@@ -175,7 +175,7 @@ static inline const char *steward_warning(const struct steward *s)
 
 static inline int64_t steward_offsets_age_ms(const struct steward *s)
 {
-	return s->offsets_ms ? mirrors_now(s->link->all) - s->offsets_ms : -1;
+	return s->offsets_ms ? host_round_ms(s->link->all->host) - s->offsets_ms : -1;
 }
 
 /* ---- run.c ---- */
@@ -283,5 +283,17 @@ extern stage_fn *const demotion_stages[], *const demote_stages[], *const reverse
 extern stage_fn *const check_stages[], *const verify_stages[];
 extern stage_fn *const list_acls_stages[], *const import_acls_stages[];
 extern stage_fn *const promote_stages[], *const failover_stages[], *const accept_stages[];
+
+/* The topics of one request to the source. */
+#define RUN_CHUNK_CNT 32U
+
+static inline const struct source_topic *run_chunk_at(const struct run *r, size_t idx)
+{
+	size_t pos = r->work_pos + 4 * idx;
+
+	return idx < RUN_CHUNK_CNT && pos < r->work.len
+		       ? run_topic_at(r, le32_load(r->work.data + pos))
+		       : NULL;
+}
 
 #endif

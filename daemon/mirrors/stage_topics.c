@@ -9,9 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Topics per query. Their proposals are pending together, so there must be an answer for each. */
-#define CHUNK_CNT 32U
-static_assert(CHUNK_CNT * 4 <= METADATA_ANSWER_CNT, "three tasks and a job create topics");
+static_assert(RUN_CHUNK_CNT * 4 <= METADATA_ANSWER_CNT, "three tasks and a job create topics");
 /* The unchanged mirrors whose settings one run compares. */
 #define COMPARED_CNT 256U
 
@@ -238,14 +236,6 @@ static void plan(struct run *r)
 				"user lacks the permission Describe on them");
 }
 
-static const struct source_topic *chunk_at(const struct run *r, size_t idx)
-{
-	size_t pos = r->work_pos + 4 * idx;
-
-	return idx < CHUNK_CNT && pos < r->work.len ? run_topic_at(r, le32_load(r->work.data + pos))
-						    : NULL;
-}
-
 static bool is_new(const struct run *r, const struct source_topic *s)
 {
 	return !metadata_find_topic(run_metadata(r), s->name);
@@ -256,7 +246,7 @@ static int ask_settings(struct run *r)
 	const struct source_topic *s;
 
 	buf_reset(&r->scratch);
-	for (size_t i = 0; (s = chunk_at(r, i)); i++)
+	for (size_t i = 0; (s = run_chunk_at(r, i)); i++)
 		mirror_row_put(&r->scratch, &(struct mirror_row){ .name = word_of(s->name) });
 	return run_ask(r, QUERY_SETTINGS, &r->scratch);
 }
@@ -270,7 +260,7 @@ static int ask_starts(struct run *r)
 	f->settings = r->query.rows;
 	r->query.rows = (struct buf){ 0 };
 	buf_reset(&r->scratch);
-	for (size_t i = 0; (s = chunk_at(r, i)); i++) {
+	for (size_t i = 0; (s = run_chunk_at(r, i)); i++) {
 		struct mirror_row row = { .name = word_of(s->name), .num = { QUERY_START } };
 
 		memcpy(row.id, s->id, 16);
@@ -355,7 +345,7 @@ static void propose_chunk(struct run *r)
 	struct cursor settings;
 
 	cur_init(&settings, f->settings.data, f->settings.len);
-	for (size_t i = 0; (s = chunk_at(r, i)); i++) {
+	for (size_t i = 0; (s = run_chunk_at(r, i)); i++) {
 		const struct metadata_topic *t = run_find_mirror(r, s);
 
 		if (is_new(r, s) && s->is_wanted && create(r, s, settings))
@@ -410,7 +400,7 @@ int stage_follow_topics(struct run *r)
 		err = run_result(r);
 		if (err && err != -EEXIST)
 			return err;
-		if (chunk_at(r, 0))
+		if (run_chunk_at(r, 0))
 			return ask_settings(r);
 		publish(r);
 		return 0;
@@ -418,7 +408,7 @@ int stage_follow_topics(struct run *r)
 		return ask_starts(r);
 	default:
 		propose_chunk(r);
-		r->work_pos += (size_t)4 * CHUNK_CNT;
+		r->work_pos += (size_t)4 * RUN_CHUNK_CNT;
 		r->phase = NEXT_CHUNK;
 		return -EINPROGRESS;
 	}

@@ -42,7 +42,7 @@ static void cancel_tasks(struct steward *s)
 	}
 	*s->warning = 0;
 	buf_fini(&s->subjects);
-	s->subjects_ms = mirrors_now(s->link->all);
+	s->subjects_ms = host_round_ms(s->link->all->host);
 	s->offsets_hash = 0;
 }
 
@@ -71,9 +71,9 @@ static int64_t interval_of(struct steward *s, enum task task)
 	if (task != TASK_DEMOTION)
 		return s->link->settings.num[LINK_SYNC_INTERVAL_MS];
 	if (s->generation != all->generation)
-		s->progress_ms = mirrors_now(all);
+		s->progress_ms = host_round_ms(all->host);
 	s->generation = all->generation;
-	return MIN(DEMOTION_POLL_MS + (mirrors_now(all) - s->progress_ms) / 4,
+	return MIN(DEMOTION_POLL_MS + (host_round_ms(all->host) - s->progress_ms) / 4,
 		   (int64_t)BACKOFF_LONG_MS);
 }
 
@@ -83,7 +83,7 @@ static void step_task(struct steward *s, enum task task)
 	struct run *r = &s->tasks[task];
 	int err;
 
-	if (!r->stages && mirrors_now(s->link->all) < r->wake_ms)
+	if (!r->stages && host_round_ms(s->link->all->host) < r->wake_ms)
 		return;
 	if (!r->stages)
 		run_start(r, s->link, task_stages[task], false);
@@ -96,8 +96,8 @@ static void step_task(struct steward *s, enum task task)
 		link_tell(s->link, err, "%s", r->message);
 	snprintf(s->failures[task], SENTENCE_MAX, "%s", err && err != -EAGAIN ? r->message : "");
 	run_fini(r);
-	r->wake_ms =
-		mirrors_now(s->link->all) + (err ? MIN(interval_ms, BACKOFF_LONG_MS) : interval_ms);
+	r->wake_ms = host_round_ms(s->link->all->host) +
+		     (err ? MIN(interval_ms, BACKOFF_LONG_MS) : interval_ms);
 }
 
 /* ---- Jobs ---- */
@@ -190,11 +190,11 @@ void steward_step(struct link *l)
 	}
 	s = l->steward = l->steward ?: calloc(1, sizeof(*s));
 	if (!s) {
-		mirrors_wake_at(l->all, mirrors_now(l->all) + 1);
+		mirrors_wake_at(l->all, host_round_ms(l->all->host) + 1);
 		return;
 	}
 	if (!s->link)
-		s->since_ms = mirrors_now(l->all);
+		s->since_ms = host_round_ms(l->all->host);
 	s->link = l;
 	if (s->version != l->version || !runs_tasks(l))
 		cancel_tasks(s);

@@ -191,7 +191,7 @@ void survey_start(struct mirrors *all, struct survey *s, uint64_t link, unsigned
 	s->is_pending = true;
 	s->id = head.id;
 	s->timeout.fire = on_timeout;
-	timer_arm(&host->timers, &s->timeout, mirrors_now(all) + WAIT_MS);
+	timer_arm(&host->timers, &s->timeout, host_round_ms(all->host) + WAIT_MS);
 	s->summary.offsets_age_ms = -1;
 	list_put(&all->surveys, &s->entry);
 	for (uint32_t i = 0; host->cluster && (b = metadata_broker_at(mirrors_metadata(all), i));

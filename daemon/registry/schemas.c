@@ -45,7 +45,7 @@ struct schema_cache *schemas_cache(struct host *host)
 int schemas_compiled(struct schemas *s, const struct metadata_schema *m, struct schema **ret,
 		     char *message)
 {
-	return schema_cache_get(&s->cache, schemas_state(s->host), m, ret, message);
+	return schema_cache_get(&s->cache, host_metadata(s->host), m, ret, message);
 }
 
 struct schema_budget *schemas_budget(struct schemas *s)
@@ -72,7 +72,7 @@ int schemas_check(struct schemas *s, const struct be_topic *t, const void *value
 		  struct be_why *why)
 {
 	const struct metadata_subject *subject =
-		metadata_find_subject(schemas_state(s->host), t->schema);
+		metadata_find_subject(host_metadata(s->host), t->schema);
 	uint32_t id = 0;
 	bool is_packed = schema_is_packed(value, len, &id);
 	const struct metadata_schema *m = subject ? find_version(subject, is_packed, id) : NULL;
@@ -126,17 +126,17 @@ static bool put_subject(const struct metadata_subject *s, struct be_subject *ret
 
 bool be_subject_find(struct host *host, const char *name, struct be_subject *ret)
 {
-	return put_subject(metadata_find_subject(schemas_state(host), name), ret);
+	return put_subject(metadata_find_subject(host_metadata(host), name), ret);
 }
 
 bool be_subject_by_serial(struct host *host, uint64_t serial, struct be_subject *ret)
 {
-	return put_subject(metadata_find_subject_serial(schemas_state(host), serial), ret);
+	return put_subject(metadata_find_subject_serial(host_metadata(host), serial), ret);
 }
 
 bool be_subject_at(struct host *host, uint32_t idx, struct be_subject *ret)
 {
-	return put_subject(metadata_subject_at(schemas_state(host), idx), ret);
+	return put_subject(metadata_subject_at(host_metadata(host), idx), ret);
 }
 
 static struct be_schema schema_of(const struct metadata_schema *m)
@@ -150,7 +150,7 @@ static struct be_schema schema_of(const struct metadata_schema *m)
 
 bool be_schema_from(struct host *host, const char *subject, uint32_t version, struct be_schema *ret)
 {
-	const struct metadata_subject *s = metadata_find_subject(schemas_state(host), subject);
+	const struct metadata_subject *s = metadata_find_subject(host_metadata(host), subject);
 	const struct metadata_schema *m = s ? metadata_schema_from(s, version) : NULL;
 
 	if (m)
@@ -161,7 +161,7 @@ bool be_schema_from(struct host *host, const char *subject, uint32_t version, st
 bool be_schema_deleted_from(struct host *host, uint64_t serial, struct be_subject *ret_subject,
 			    struct be_schema *ret)
 {
-	const struct metadata_deleted *d = metadata_deleted_from(schemas_state(host), serial);
+	const struct metadata_deleted *d = metadata_deleted_from(host_metadata(host), serial);
 
 	if (!d)
 		return false;
@@ -196,7 +196,7 @@ void schemas_text(struct host *host, struct buf *out)
 	struct metadata_walk w = { 0 };
 	const struct metadata_schema *m;
 
-	while ((m = metadata_next_schema(schemas_state(host), &w)) && !w.deleted)
+	while ((m = metadata_next_schema(host_metadata(host), &w)) && !w.deleted)
 		schemas_put_line(w.subject, m, 0, out);
 }
 
@@ -204,7 +204,7 @@ int be_schema_deleted_text(struct host *host, struct buf *out)
 {
 	const struct metadata_deleted *d;
 
-	for (uint64_t serial = 0; (d = metadata_deleted_from(schemas_state(host), serial));
+	for (uint64_t serial = 0; (d = metadata_deleted_from(host_metadata(host), serial));
 	     serial = d->serial + 1)
 		schemas_put_line(d->subject, d->schema, d->serial, out);
 	return buf_err(out);
@@ -272,8 +272,8 @@ int be_subject_create(struct host *host, const char *name, const struct be_calle
 				    .mode = (uint16_t)mode };
 
 	if (strlen(name) > TOPIC_NAME_MAX)
-		return schemas_reject(why, -ENAMETOOLONG,
-				      "a subject name must be at most 249 characters long");
+		return why_fail(why, -ENAMETOOLONG,
+				"a subject name must be at most 249 characters long");
 	put_name(&cmd, name);
 	return host_propose(host, &cmd, token, why);
 }

@@ -27,7 +27,7 @@ static const struct setting settings[] = {
 
 int be_subject_text(struct host *host, const char *subject, struct buf *out)
 {
-	const struct metadata *md = schemas_state(host);
+	const struct metadata *md = host_metadata(host);
 	const struct metadata_subject *s = metadata_find_subject(md, subject);
 	struct subject_config c = s ? s->config : *metadata_registry_config(md);
 	size_t start = out->len;
@@ -100,7 +100,7 @@ static int check_removable(const struct metadata *md, const struct metadata_subj
 int be_subject_config(struct host *host, uint32_t uid, const char *name, const char *text,
 		      size_t len, struct completion *token, struct be_why *why)
 {
-	const struct metadata *md = schemas_state(host);
+	const struct metadata *md = host_metadata(host);
 	const struct metadata_subject *s = metadata_find_subject(md, name);
 	struct metadata_cmd cmd = { .kind = METADATA_REGISTRY_CONFIG,
 				    .actor = metadata_actor_of(uid),
@@ -115,7 +115,7 @@ int be_subject_config(struct host *host, uint32_t uid, const char *name, const c
 		cmd.config_mask = SUBJECT_SET_ALL & ~SUBJECT_SET_FORCE;
 	}
 	if (r)
-		return schemas_reject(why, r, message);
+		return why_fail(why, r, "%s", message);
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
 	return host_propose(host, &cmd, token, why);
 }

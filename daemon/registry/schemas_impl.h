@@ -13,11 +13,6 @@ struct schema_cache *schemas_cache(struct host *host);
 void schemas_put_line(const char *subject, const struct metadata_schema *m, uint64_t serial,
 		      struct buf *out);
 
-static inline const struct metadata *schemas_state(struct host *host)
-{
-	return metalog_state(host->meta);
-}
-
 /* The level that applies to a subject. s may be NULL. */
 static inline enum schema_compatibility schemas_compatibility(const struct metadata *md,
 							      const struct metadata_subject *s)
@@ -26,11 +21,6 @@ static inline enum schema_compatibility schemas_compatibility(const struct metad
 
 	return level == METADATA_COMPATIBILITY_UNSET ? COMPATIBILITY_BACKWARD
 						     : (enum schema_compatibility)level;
-}
-
-static inline int schemas_reject(struct be_why *why, int err, const char *message)
-{
-	return why_fail(why, err, "%s", message);
 }
 
 #endif

@@ -46,7 +46,7 @@ static void draft_init(struct draft *d, struct host *host, const struct be_schem
 	const struct be_caller *c = &sent->caller;
 
 	*d = (struct draft){ .host = host,
-			     .md = sent->rehearsal ? sent->rehearsal : schemas_state(host),
+			     .md = sent->rehearsal ? sent->rehearsal : host_metadata(host),
 			     .sent = sent,
 			     .who = { .uid = c->uid, .gid = c->gid },
 			     .format = schema_format_find(sent->format),
@@ -66,7 +66,7 @@ static int draft_fini(struct draft *d, int r, struct be_why *why)
 	buf_fini(&d->encoded_contract);
 	buf_fini(&d->form);
 	schema_free(d->schema);
-	return r && *d->message ? schemas_reject(why, r, d->message) : r;
+	return r && *d->message ? why_fail(why, r, "%s", d->message) : r;
 }
 
 static int check_access(struct draft *d, const struct metadata_subject *s, unsigned want)

@@ -93,8 +93,7 @@ void certificates_health(const struct host *host, struct health *h)
 
 	owner_path_init(&owner, host, "%s", "");
 	if (own)
-		certificates_report(host, own, &owner,
-				    net_is_mount(host->options->node) ? "mount" : "broker", h);
+		certificates_report(host, own, &owner, host_is_mount(host) ? "mount" : "broker", h);
 	mirrors_list_certs(host->mirrors, on_link,
 			   &(struct link_scan){ .host = host, .health = h });
 }

@@ -87,8 +87,8 @@ void tiering_on_risen(struct tiering *all, struct be_partition *p)
 		MIN(p->topic->tiering->interval_ms, all->host->options->config.retention_check_ms);
 	tp->has_grown = true;
 	if (!tp->pending_ms)
-		tp->pending_ms = tier_now(all);
-	tier_schedule(all, tp, tier_now(all) + MIN(delay_ms, LOOK_MS));
+		tp->pending_ms = host_round_ms(all->host);
+	tier_schedule(all, tp, host_round_ms(all->host) + MIN(delay_ms, LOOK_MS));
 }
 
 void tiering_on_trim(struct tiering *all, struct be_partition *p, int64_t offset)
@@ -256,7 +256,7 @@ static void repair_all(struct tiering *all)
 		    (tp->part->replica && part_leader(tp->part) != all->host->options->node))
 			continue;
 		tp->check.offset = 0;
-		tp->check.pass_ms = tier_now(all) + tier_pass_ms(all);
+		tp->check.pass_ms = host_round_ms(all->host) + tier_pass_ms(all);
 		tp->check.is_hurried = tp->repair.must_report = true;
 		tier_want_repair(all, tp, -1, false);
 	}
@@ -304,11 +304,11 @@ void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
 
 static void watch_clock(struct tiering *all)
 {
-	int64_t skew_ms = all->host->now_ms - tier_now(all);
+	int64_t skew_ms = all->host->now_ms - host_round_ms(all->host);
 	bool has_jumped;
 
 	/* The retention clock lags by up to one tick, unless it is holding back a jump. */
-	if (skew_ms - (store_steady_ms(all->host->store) - tier_now(all)) > 60000)
+	if (skew_ms - (store_steady_ms(all->host->store) - host_round_ms(all->host)) > 60000)
 		skew_ms = INT64_MIN / 2;
 	has_jumped = llabs(skew_ms - all->skew_ms) >= JUMP_MS;
 	all->skew_ms = skew_ms;
@@ -364,7 +364,8 @@ void tiering_step(struct tiering *all)
 			list_remove(&tp->queued);
 			tier_look(all, tp);
 		}
-	for (left = LOOKS_MAX; left && (t = timers_take(&all->looks, tier_now(all))); left--)
+	for (left = LOOKS_MAX; left && (t = timers_take(&all->looks, host_round_ms(all->host)));
+	     left--)
 		tier_look(all, CONTAINER_OF(t, struct tier_part, look));
 	notices_step(all);
 	reports_step(all);
@@ -373,14 +374,15 @@ void tiering_step(struct tiering *all)
 	timers_wake_at(&all->host->timers, timer_due_ms(all->looks.first));
 	if (can_dequeue(all, LANE_STORE) || can_dequeue(all, LANE_METADATA))
 		host_wake(all->host);
-	else if (!list_is_empty(&all->queues[LANE_STORE]) && all->retry_ms > tier_now(all))
+	else if (!list_is_empty(&all->queues[LANE_STORE]) &&
+		 all->retry_ms > host_round_ms(all->host))
 		timers_wake_at(&all->host->timers, all->retry_ms);
 }
 
 void tiering_stop(struct tiering *all)
 {
 	all->is_stopped = true;
-	all->expired_ms = MIN(all->expired_ms, tier_now(all));
+	all->expired_ms = MIN(all->expired_ms, host_round_ms(all->host));
 	reports_step(all);
 }
 

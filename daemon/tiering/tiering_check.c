@@ -51,7 +51,8 @@ void tier_suspect(struct tiering *all, struct tier_part *tp, const struct tier_n
 {
 	if (name->kind != TIER_RANGE)
 		tier_want_repair(all, tp, -1, false);
-	else if (!tier_is_lost(tp, name->start) || tier_now(all) - tp->repair.done_ms >= REPEAT_MS)
+	else if (!tier_is_lost(tp, name->start) ||
+		 host_round_ms(all->host) - tp->repair.done_ms >= REPEAT_MS)
 		tier_want_repair(all, tp, name->start, false);
 }
 
@@ -138,10 +139,10 @@ static bool has_unchecked(struct tiering *all, struct tier_part *tp)
 		uint64_t random = hash_xxh3(&all->host->now_ms, sizeof(all->host->now_ms));
 
 		tp->check.offset = e->start + (int64_t)(random % (uint64_t)(e->end - e->start));
-		tp->check.pass_ms = tier_now(all);
-	} else if (tp->check.offset >= e->end && tier_now(all) >= tp->check.pass_ms) {
+		tp->check.pass_ms = host_round_ms(all->host);
+	} else if (tp->check.offset >= e->end && host_round_ms(all->host) >= tp->check.pass_ms) {
 		tp->check.offset = 0;
-		tp->check.pass_ms = tier_now(all) + tier_pass_ms(all);
+		tp->check.pass_ms = host_round_ms(all->host) + tier_pass_ms(all);
 	}
 	return tp->check.offset < e->end;
 }
@@ -153,7 +154,7 @@ void checks_step(struct tiering *all)
 	if (!tier_pass_ms(all) || !all->host->bucket || !all->part_cnt ||
 	    !tier_is_due(all, all->check_ms))
 		return;
-	all->check_ms = tier_now(all) + all->host->options->config.remote_check_ms;
+	all->check_ms = host_round_ms(all->host) + all->host->options->config.remote_check_ms;
 	for (uint32_t left = is_first ? 0 : MIN(all->part_cnt, VISITS_MAX); left; left--) {
 		struct tier_part *tp = LIST_ENTRY(all->checks.next, struct tier_part, check.link);
 

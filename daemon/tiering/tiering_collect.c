@@ -93,11 +93,6 @@ struct tier_collector {
 	struct buf marks;	      /* struct tier_name; sorted once is_marked is set */
 };
 
-static const struct metadata *metadata_of(const struct tier_collector *c)
-{
-	return metalog_state(c->all->host->meta);
-}
-
 static int64_t interval_ms(const struct tier_collector *c)
 {
 	return c->all->host->options->config.retention_check_ms;
@@ -144,7 +139,8 @@ static int take_roots(struct tier_collector *c, const struct metadata *floor)
 {
 	const struct metadata_tiering *tiering = metadata_tiering(floor);
 
-	if (memcmp(metadata_cluster_id(floor), metadata_cluster_id(metadata_of(c)), 16) != 0)
+	if (memcmp(metadata_cluster_id(floor), metadata_cluster_id(host_metadata(c->all->host)),
+		   16) != 0)
 		return -EBADMSG;
 	c->generation = tiering->generation;
 	add_roots(c, floor);
@@ -203,7 +199,7 @@ static void clear(struct tier_collector *c)
 
 static void end(struct tier_collector *c, bool must_repeat)
 {
-	c->rested_ms = tier_now(c->all);
+	c->rested_ms = host_round_ms(c->all->host);
 	for (int64_t left = c->read_cnt; left >= 0; left -= READS_PER_INTERVAL)
 		c->rested_ms = clock_add(c->rested_ms, interval_ms(c));
 	c->is_reported &= must_repeat;
@@ -226,8 +222,8 @@ static void forget_next(struct tier_collector *c)
 	const struct gone *v = (const struct gone *)(const void *)c->gone.data;
 	size_t cnt = c->gone.len / sizeof(*v);
 
-	while (c->gone_idx < cnt &&
-	       (v[c->gone_idx].has_objects || !is_deleted(metadata_of(c), v[c->gone_idx].id)))
+	while (c->gone_idx < cnt && (v[c->gone_idx].has_objects ||
+				     !is_deleted(host_metadata(c->all->host), v[c->gone_idx].id)))
 		c->gone_idx++;
 	if (c->gone_idx == cnt || c->all->is_stopped) {
 		end(c, c->has_failed);
@@ -577,7 +573,7 @@ static void on_applied(struct completion *token, int err, const struct be_why *w
 void collector_wake(struct tier_collector *c)
 {
 	if (!c->wanted_ms)
-		c->wanted_ms = clock_add(tier_now(c->all), interval_ms(c));
+		c->wanted_ms = clock_add(host_round_ms(c->all->host), interval_ms(c));
 }
 
 void collector_on_floor(struct tier_collector *c, const struct tier_snapshot_name *floor)
@@ -608,9 +604,9 @@ void collector_step(struct tier_collector *c)
 	if (c->state != SWEEP_IDLE || !may_sweep(c) || !c->all->host->bucket ||
 	    !tier_is_due(c->all, MIN(c->wanted_ms ?: INT64_MAX, sweep_ms(c))))
 		return;
-	if (c->wanted_ms && c->wanted_ms <= tier_now(c->all)) {
+	if (c->wanted_ms && c->wanted_ms <= host_round_ms(c->all->host)) {
 		c->wanted_ms = 0;
-		cmd.tier.generation = metadata_tiering(metadata_of(c))->generation + 1;
+		cmd.tier.generation = metadata_tiering(host_metadata(c->all->host))->generation + 1;
 		propose(c, &cmd, SWEEP_RAISING);
 		return;
 	}

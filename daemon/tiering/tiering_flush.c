@@ -137,16 +137,17 @@ static const char *obstacle(const struct tiering *all)
 {
 	int64_t half_ms = all->flush.until_ms - all->host->options->config.remote_shutdown_ms / 2;
 
-	if (all->flush.is_probing && tier_now(all) >= half_ms)
+	if (all->flush.is_probing && host_round_ms(all->host) >= half_ms)
 		return "the object store does not respond";
 	if (is_emptied(all) || all->marker.is_reported || snapshots_are_foreign(all->snapshots))
 		return "uploads are suspended";
-	if (all->failure_cnt && tier_now(all) < all->retry_ms)
+	if (all->failure_cnt && host_round_ms(all->host) < all->retry_ms)
 		return "the object store is unavailable";
 	if (all->host->cluster && !has_quorum(all->host))
 		return "too few brokers are running";
-	return tier_now(all) >= all->flush.until_ms ? "remote.shutdown.timeout.ms has passed"
-						    : NULL;
+	return host_round_ms(all->host) >= all->flush.until_ms
+		       ? "remote.shutdown.timeout.ms has passed"
+		       : NULL;
 }
 
 static void finish(struct tiering *all, const char *why)
@@ -196,7 +197,7 @@ void tiering_flush(struct tiering *all)
 		return;
 	all->flush.state = FLUSH_UPLOADS;
 	host_wake(host);
-	all->flush.until_ms = tier_now(all) + limit_ms;
+	all->flush.until_ms = host_round_ms(all->host) + limit_ms;
 	tier_add_unopened(all);
 	LIST_FOREACH(pos, &all->checks) {
 		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
@@ -217,12 +218,12 @@ void tiering_flush(struct tiering *all)
 
 void flush_step(struct tiering *all)
 {
-	int64_t left_ms = all->flush.until_ms - tier_now(all);
+	int64_t left_ms = all->flush.until_ms - host_round_ms(all->host);
 
 	if (all->flush.state == FLUSH_NONE || tiering_is_flushed(all) ||
 	    !tier_is_due(all, all->flush.due_ms))
 		return;
-	all->flush.due_ms = tier_now(all) + POLL_MS;
+	all->flush.due_ms = host_round_ms(all->host) + POLL_MS;
 	/* The last fifth of the time is for a snapshot of whatever has been uploaded. */
 	if (left_ms <= all->host->options->config.remote_shutdown_ms / 5 ||
 	    !count_behind(all, true))

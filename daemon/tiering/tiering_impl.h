@@ -182,11 +182,6 @@ struct tiering {
 	struct tier_snapshots *snapshots; /* owned */
 };
 
-static inline int64_t tier_now(const struct tiering *all)
-{
-	return all->host->mono_us / 1000;
-}
-
 /* See timers_is_due(). */
 static inline bool tier_is_due(const struct tiering *all, int64_t due_ms)
 {

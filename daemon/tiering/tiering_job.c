@@ -21,7 +21,8 @@ static int64_t backoff_ms(unsigned failure_cnt)
 
 bool job_has_slot(const struct tiering *all, enum tier_lane lane)
 {
-	if (lane == LANE_STORE && (all->memory >= MEMORY_MAX || tier_now(all) < all->retry_ms))
+	if (lane == LANE_STORE &&
+	    (all->memory >= MEMORY_MAX || host_round_ms(all->host) < all->retry_ms))
 		return false;
 	return all->job_cnt[lane] < slot_cnt[lane];
 }
@@ -47,7 +48,7 @@ void job_start(struct tiering *all, struct tier_part *tp, const struct tier_job_
 	list_remove(&tp->queued);
 	j = calloc(1, kind->size);
 	if (!j) {
-		tier_schedule(all, tp, tier_now(all) + BACKOFF_MAX_MS);
+		tier_schedule(all, tp, host_round_ms(all->host) + BACKOFF_MAX_MS);
 		return;
 	}
 	*j = (struct tier_job){ .all = all,
@@ -95,7 +96,7 @@ void job_end(struct tier_job *j, int err)
 			tier_warn(all, j->part, err, "cannot %s: %s", j->kind->what,
 				  *j->why.text ? j->why.text : log_errno_name(err));
 		tp->is_reported = err && (err != -ECANCELED || tp->is_reported);
-		tp->retry_ms = err ? tier_now(all) + backoff_ms(tp->failure_cnt) : 0;
+		tp->retry_ms = err ? host_round_ms(all->host) + backoff_ms(tp->failure_cnt) : 0;
 		tp->failure_cnt = err ? tp->failure_cnt + 1 : 0;
 		tp->failed_lane = j->kind->lane;
 		tp->job = NULL;
@@ -171,8 +172,8 @@ bool tier_on_response(struct tiering *all, const struct bucket_req *req)
 			  req->why);
 	all->failed_op = req->op;
 	snprintf(all->outage, sizeof(all->outage), "%s", req->why);
-	if (tier_now(all) >= all->retry_ms)
-		all->retry_ms = tier_now(all) + backoff_ms(all->failure_cnt++);
+	if (host_round_ms(all->host) >= all->retry_ms)
+		all->retry_ms = host_round_ms(all->host) + backoff_ms(all->failure_cnt++);
 	all->failure_cnt = MAX(all->failure_cnt, 1U);
 	return true;
 }
@@ -270,7 +271,7 @@ void job_sleep(struct tier_job *j, int64_t ms, void (*next)(struct tier_job *j))
 {
 	j->next = next;
 	j->timer.fire = on_timer;
-	timer_arm(&j->all->host->timers, &j->timer, tier_now(j->all) + ms);
+	timer_arm(&j->all->host->timers, &j->timer, host_round_ms(j->all->host) + ms);
 }
 
 void job_call(struct tier_job *j, void (*call)(struct disk *d, void *job),

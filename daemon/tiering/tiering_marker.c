@@ -22,14 +22,9 @@
 
 enum step { GET_MARKER, LIST_SNAPSHOTS, LIST_COPIES, LIST_ANCESTOR, PUT_MARKER };
 
-static const struct metadata *metadata_of(const struct tiering *all)
-{
-	return metalog_state(all->host->meta);
-}
-
 static const struct metadata_ancestor *parent_of(const struct tiering *all)
 {
-	const struct metadata_tiering *t = metadata_tiering(metadata_of(all));
+	const struct metadata_tiering *t = metadata_tiering(host_metadata(all->host));
 
 	return t->ancestor_cnt ? &t->ancestors[t->ancestor_cnt - 1] : NULL;
 }
@@ -39,7 +34,7 @@ static bool is_new(const struct tiering *all)
 {
 	const struct metadata_ancestor *parent = parent_of(all);
 
-	return metadata_tiering(metadata_of(all))->snapshot_cnt ==
+	return metadata_tiering(host_metadata(all->host))->snapshot_cnt ==
 	       (parent ? parent->snapshot_cnt : 0);
 }
 
@@ -47,7 +42,7 @@ static bool has_manifests(const struct tiering *all)
 {
 	const struct metadata_topic *t;
 
-	for (uint32_t i = 0; (t = metadata_topic_at(metadata_of(all), i)); i++)
+	for (uint32_t i = 0; (t = metadata_topic_at(host_metadata(all->host), i)); i++)
 		for (uint32_t k = 0; t->remote && k < t->partition_cnt; k++)
 			if (tier_extent_has_manifest(&t->remote[k].extent))
 				return true;
@@ -75,10 +70,10 @@ static void finish_repair(struct tiering *all, int err)
 static void end(struct tiering *all, int err)
 {
 	struct tier_marker *m = &all->marker;
-	int64_t waited_ms = m->missed_ms ? tier_now(all) - m->missed_ms : 0;
+	int64_t waited_ms = m->missed_ms ? host_round_ms(all->host) - m->missed_ms : 0;
 
 	m->is_running = false;
-	m->due_ms = tier_now(all) + MIN(MAX(waited_ms / 2, POLL_MIN_MS), POLL_MAX_MS);
+	m->due_ms = host_round_ms(all->host) + MIN(MAX(waited_ms / 2, POLL_MIN_MS), POLL_MAX_MS);
 	buf_fini(&m->req.data);
 	if (!err) {
 		m->is_found = true;
@@ -86,7 +81,7 @@ static void end(struct tiering *all, int err)
 		m->is_reported = all->host->bucket->is_foreign = false;
 	}
 	if (m->is_found)
-		m->due_ms = tier_now(all) + all->host->options->config.remote_check_ms;
+		m->due_ms = host_round_ms(all->host) + all->host->options->config.remote_check_ms;
 	if (m->token)
 		finish_repair(all, err);
 }
@@ -97,11 +92,11 @@ static void reject(struct tiering *all, int err)
 	struct host *host = all->host;
 
 	if (!m->missed_ms)
-		m->missed_ms = tier_now(all);
+		m->missed_ms = host_round_ms(all->host);
 	host->bucket->is_foreign |= err == -ENOENT;
 	m->is_found &= err != -ENOENT;
 	if (m->is_reported || (err == -ENOENT && m->was_new && !tier_is_controller(all) &&
-			       tier_now(all) - m->missed_ms < PATIENCE_MS)) {
+			       host_round_ms(all->host) - m->missed_ms < PATIENCE_MS)) {
 		end(all, err);
 		return;
 	}
@@ -124,7 +119,7 @@ static void on_response(struct bucket_req *req);
 
 static void request(struct tiering *all, enum step step)
 {
-	const uint8_t *id = metadata_cluster_id(metadata_of(all));
+	const uint8_t *id = metadata_cluster_id(host_metadata(all->host));
 	struct bucket_req *req = &all->marker.req;
 
 	buf_fini(&req->data);
@@ -193,7 +188,7 @@ int tiering_repair(struct tiering *all, struct completion *token, struct be_why 
 
 	if (!all->host->bucket || all->host->options->bootstrap)
 		problem = "repair-store needs a broker with remote.storage.url";
-	else if (!metadata_tiering(metadata_of(all))->generation)
+	else if (!metadata_tiering(host_metadata(all->host))->generation)
 		problem = "no topic has used tiered storage";
 	else if (snapshots_are_foreign(all->snapshots))
 		problem = "the store was taken over, or is newer than this broker's metadata";

@@ -54,7 +54,7 @@ void notices_step(struct tiering *all)
 		return;
 	if (!all->notices.len)
 		notice_send(all, NOTICE_ORPHANS, NULL, 0);
-	all->report_ms = tier_now(all) + BACKOFF_LONG_MS;
+	all->report_ms = host_round_ms(all->host) + BACKOFF_LONG_MS;
 	if (!all->notices.len)
 		return;
 	/* Every notice leads to a sweep. */

@@ -62,7 +62,7 @@ static void expect_expiry(const struct tiering *all, struct tier_part *tp, int64
 	if (at_ms == INT64_MAX)
 		return;
 	at_ms -= MIN(at_ms, store_steady_ms(all->host->store));
-	tp->expiry_ms = MIN(tp->expiry_ms, clock_add(tier_now(all) + 1, at_ms));
+	tp->expiry_ms = MIN(tp->expiry_ms, clock_add(host_round_ms(all->host) + 1, at_ms));
 }
 
 /* Returns the offset before which the local segments exceed the limits, or 0. */
@@ -104,7 +104,7 @@ static void check_limits(struct tiering *all, struct tier_part *tp, const struct
 	bool was = part_may_block(all->host->parts, true);
 	int64_t offset;
 
-	tp->checked_ms = tier_now(all);
+	tp->checked_ms = host_round_ms(all->host);
 	tp->has_grown = false;
 	tp->expiry_ms = INT64_MAX;
 	offset = check_segments(all, tp, tt->local_ms, tt->local_bytes, true);
@@ -179,7 +179,7 @@ static void start_upload(struct tiering *all, struct tier_part *tp, const struct
 
 	/* The job would occupy a slot while it waits for a sync that cannot complete. */
 	if (p->replica && part_is_below_min_insync(p))
-		tier_schedule(all, tp, tier_now(all) + BLOCKED_MS);
+		tier_schedule(all, tp, host_round_ms(all->host) + BLOCKED_MS);
 	else
 		job_start(all, tp, replaces ? &job_replace : &job_upload,
 			  MIN(bytes, TIER_RANGE_BYTES));
@@ -196,7 +196,7 @@ static void note_pending(struct tiering *all, struct tier_part *tp, const struct
 	if (tier_committed_end(p) <= MAX(e->end, p->log->start_offset))
 		tp->pending_ms = 0;
 	else if (!tp->pending_ms)
-		tp->pending_ms = tier_now(all);
+		tp->pending_ms = host_round_ms(all->host);
 }
 
 /* Records below the log start need no copy in the store. */
@@ -214,10 +214,10 @@ static bool must_repair(struct tiering *all, struct tier_part *tp)
 	if (!tp->repair.is_wanted || all->is_suspended)
 		return false;
 	if (!tp->part->must_resume && part_may_lack(tp->part)) {
-		tier_schedule(all, tp, tier_now(all) + BLOCKED_MS);
+		tier_schedule(all, tp, host_round_ms(all->host) + BLOCKED_MS);
 		return false;
 	}
-	if (tp->repair.due_ms <= tier_now(all))
+	if (tp->repair.due_ms <= host_round_ms(all->host))
 		return true;
 	tier_schedule(all, tp, tp->repair.due_ms);
 	return false;
@@ -230,14 +230,15 @@ bool tier_yields(struct tiering *all, struct tier_part *tp)
 			!tp->part->must_resume && tier_remote(all, tp->part)->reserved;
 
 	if (!is_asked && tp->repair.yield_ms) {
-		tp->repair.yield_cnt =
-			tier_now(all) < tp->repair.yield_ms ? 0 : tp->repair.yield_cnt + 1;
+		tp->repair.yield_cnt = host_round_ms(all->host) < tp->repair.yield_ms
+					       ? 0
+					       : tp->repair.yield_cnt + 1;
 		tp->repair.yield_ms = 0;
 	} else if (is_asked && !tp->repair.yield_ms) {
-		tp->repair.yield_ms = tier_now(all) +
+		tp->repair.yield_ms = host_round_ms(all->host) +
 				      backoff_nth_ms(tp->repair.yield_cnt, YIELD_MS, YIELD_MAX_MS);
 	}
-	return is_asked && tier_now(all) < tp->repair.yield_ms && !all->flush.state;
+	return is_asked && host_round_ms(all->host) < tp->repair.yield_ms && !all->flush.state;
 }
 
 static bool must_check(struct tiering *all, struct tier_part *tp, const struct tier_extent *e)
@@ -272,7 +273,7 @@ static void use_store(struct tiering *all, struct tier_part *tp, const struct me
 	else if (tp->must_prune && tier_is_leader(p) && !all->is_suspended &&
 		 !tp->repair.must_replace)
 		job_start(all, tp, &job_prune, 0);
-	else if (upload_ms <= tier_now(all))
+	else if (upload_ms <= host_round_ms(all->host))
 		start_upload(all, tp, r);
 	else if (must_check(all, tp, &r->extent))
 		job_start(all, tp, &job_check, MIN(r->extent.bytes, TIER_RANGE_BYTES));
@@ -285,7 +286,8 @@ void tier_look(struct tiering *all, struct tier_part *tp)
 	struct be_partition *p = tp->part;
 	const struct metadata_remote *r = tier_remote(all, p);
 	bool leads = p->log && tier_is_leader(p) && !p->must_resume;
-	bool may_propose = tp->failed_lane == LANE_STORE || tier_now(all) >= tp->retry_ms;
+	bool may_propose =
+		tp->failed_lane == LANE_STORE || host_round_ms(all->host) >= tp->retry_ms;
 
 	if (tp->job || !p->log)
 		return;
@@ -293,7 +295,7 @@ void tier_look(struct tiering *all, struct tier_part *tp)
 	note_pending(all, tp, &r->extent);
 	if (!p->must_resume) {
 		follow_start(tp, &r->extent);
-		if (next_check_ms(all, tp) <= tier_now(all))
+		if (next_check_ms(all, tp) <= host_round_ms(all->host))
 			check_limits(all, tp, r);
 		tier_schedule(all, tp, next_check_ms(all, tp));
 	}
@@ -310,7 +312,7 @@ void tier_look(struct tiering *all, struct tier_part *tp)
 		tier_schedule(all, tp, tp->repair.yield_ms);
 	else if (leads && r->reserved && may_propose)
 		job_start(all, tp, &job_release, 0);
-	else if (tier_now(all) < tp->retry_ms)
+	else if (host_round_ms(all->host) < tp->retry_ms)
 		tier_schedule(all, tp, tp->retry_ms);
 	else
 		use_store(all, tp, r);

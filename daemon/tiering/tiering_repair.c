@@ -90,7 +90,7 @@ static void finish(struct tier_job *j)
 	j->all->repair_cnt += x->is_changed;
 	j->tp->repair.losses = x->losses;
 	j->tp->repair.corrupt_end = x->local_start;
-	j->tp->repair.done_ms = tier_now(j->all);
+	j->tp->repair.done_ms = host_round_ms(j->all->host);
 	j->tp->must_reserve = false;
 	/* A log that cannot be downloaded is never checked. Its download has found the loss. */
 	j->tp->check.is_hurried &= !(j->part->must_resume && x->losses.len);

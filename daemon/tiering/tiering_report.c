@@ -38,10 +38,10 @@ void report_read_failure(struct tiering *all, const struct be_partition *p,
 							: FAILURE_UNAVAILABLE;
 
 	all->read_failures[cause].cnt++;
-	all->read_failed_ms = tier_now(all);
-	if (tier_now(all) < all->read_failures[cause].quiet_ms)
+	all->read_failed_ms = host_round_ms(all->host);
+	if (host_round_ms(all->host) < all->read_failures[cause].quiet_ms)
 		return;
-	all->read_failures[cause].quiet_ms = tier_now(all) + READ_REPORT_MS;
+	all->read_failures[cause].quiet_ms = host_round_ms(all->host) + READ_REPORT_MS;
 	tier_warn(all, p, cause == FAILURE_UNAVAILABLE ? -EHOSTUNREACH : -EIO, "a read failed: %s",
 		  fault->text);
 }
@@ -56,7 +56,7 @@ void report_expired(struct tier_job *j, const struct tier_extent *now, bool by_s
 	tt->expired[by_size].records += (uint64_t)(now->start - old->start);
 	tt->expired[by_size].bytes += now->start_pos - old->start_pos;
 	if (!j->all->expired_ms)
-		j->all->expired_ms = tier_now(j->all) + EXPIRED_MS;
+		j->all->expired_ms = host_round_ms(j->all->host) + EXPIRED_MS;
 }
 
 static uint64_t lost_cnt(const struct tier_part *tp, const struct tier_extent *e)
@@ -150,8 +150,9 @@ static void sum_topic(struct tiering *all, struct be_topic *t, uint64_t ret[METR
 		ret[LAG_BYTES] += lag;
 		if (t->tiering->uploads && tp->pending_ms &&
 		    tier_committed_end(p) > mt->remote[i].extent.end)
-			ret[LAG_SECONDS] = MAX(ret[LAG_SECONDS],
-					       (uint64_t)(tier_now(all) - tp->pending_ms) / 1000);
+			ret[LAG_SECONDS] =
+				MAX(ret[LAG_SECONDS],
+				    (uint64_t)(host_round_ms(all->host) - tp->pending_ms) / 1000);
 	}
 }
 
@@ -220,7 +221,7 @@ static uint64_t pending_cnt(const struct tiering *all)
 
 static bool is_unavailable(const struct tiering *all)
 {
-	return all->failure_cnt && tier_now(all) < all->retry_ms + OUTAGE_MS;
+	return all->failure_cnt && host_round_ms(all->host) < all->retry_ms + OUTAGE_MS;
 }
 
 static void put_damage(const struct tiering *all, struct buf *out)
@@ -307,10 +308,11 @@ void tiering_health(struct tiering *all, struct health *h)
 		health_report(h, HEALTH_STORE_UNAVAILABLE, HEALTH_SELF, 0,
 			      "records stay on the local disk: %s", all->outage);
 	snapshots_health(all->snapshots, h);
-	if (all->read_failed_ms && tier_now(all) - all->read_failed_ms < HEALTH_RECENT_MS)
+	if (all->read_failed_ms &&
+	    host_round_ms(all->host) - all->read_failed_ms < HEALTH_RECENT_MS)
 		health_report(h, HEALTH_STORE_READS_FAILING, HEALTH_SELF, 0,
 			      "a read from the object store failed %s ago",
-			      health_age(tier_now(all) - all->read_failed_ms).text);
+			      health_age(host_round_ms(all->host) - all->read_failed_ms).text);
 	repair_cnt = pending_cnt(all);
 	if (repair_cnt)
 		health_report(h, HEALTH_STORE_REPAIR_PENDING, HEALTH_SELF, 0,

@@ -71,11 +71,6 @@ struct tier_snapshots {
 	struct tier_snapshot_name name; /* of the upload */
 };
 
-static const struct metadata *metadata_of(const struct tier_snapshots *s)
-{
-	return metalog_state(s->all->host->meta);
-}
-
 static const struct tier_snapshot_name *name_at(const struct tier_snapshots *s, size_t idx)
 {
 	const struct tier_snapshot_name *v = (const void *)s->names.data;
@@ -85,7 +80,7 @@ static const struct tier_snapshot_name *name_at(const struct tier_snapshots *s, 
 
 static bool is_behind(const struct tier_snapshots *s)
 {
-	return s->listed > metadata_tiering(metadata_of(s))->snapshot_cnt;
+	return s->listed > metadata_tiering(host_metadata(s->all->host))->snapshot_cnt;
 }
 
 bool snapshots_are_foreign(const struct tier_snapshots *s)
@@ -118,8 +113,8 @@ static bool may_write(const struct tier_snapshots *s)
 static bool is_changed(const struct tier_snapshots *s)
 {
 	return s->final == FINAL_RUNNING || s->offsets.is_changed || s->producers.is_changed ||
-	       s->uploaded != metadata_applied_index(metadata_of(s)) ||
-	       (tier_pass_ms(s->all) && tier_now(s->all) >= s->renew_ms);
+	       s->uploaded != metadata_applied_index(host_metadata(s->all->host)) ||
+	       (tier_pass_ms(s->all) && host_round_ms(s->all->host) >= s->renew_ms);
 }
 
 /* ---- The steps of a run ---- */
@@ -137,14 +132,15 @@ static void end(struct tier_snapshots *s, int err)
 			 *s->why.text ? s->why.text : log_errno_name(err));
 	if (err != -ECANCELED)
 		s->is_failing = s->is_reported = err;
-	s->due_ms = clock_add(tier_now(s->all), host->options->config.snapshot_interval_ms);
+	s->due_ms =
+		clock_add(host_round_ms(s->all->host), host->options->config.snapshot_interval_ms);
 	/* All uploads wait for the first listing, so an outage must not delay it further. */
 	if (!s->is_checked && s->all->failure_cnt)
 		s->due_ms = s->all->retry_ms;
 	if (s->final == FINAL_RUNNING)
 		s->final = err ? FINAL_WANTED : FINAL_DONE;
 	if (s->final == FINAL_WANTED)
-		s->due_ms = err ? tier_now(s->all) + BACKOFF_SHORT_MS : 0;
+		s->due_ms = err ? host_round_ms(s->all->host) + BACKOFF_SHORT_MS : 0;
 	s->is_running = s->may_block = s->has_offsets = s->has_listing = s->has_ends = false;
 	s->locked_cnt = 0;
 	s->why.text[0] = s->after[0] = '\0';
@@ -267,7 +263,7 @@ static void on_uploaded(struct tier_snapshots *s)
 {
 	s->uploaded = s->name.index;
 	s->newest_ms = s->name.time_ms;
-	s->renew_ms = tier_now(s->all) + tier_pass_ms(s->all);
+	s->renew_ms = host_round_ms(s->all->host) + tier_pass_ms(s->all);
 	s->offsets.is_changed = s->producers.is_changed = false;
 	buf_put(&s->names, &s->name, sizeof(s->name));
 	expire(s);
@@ -275,7 +271,7 @@ static void on_uploaded(struct tier_snapshots *s)
 
 static void upload(struct tier_snapshots *s)
 {
-	const struct metadata *md = metadata_of(s);
+	const struct metadata *md = host_metadata(s->all->host);
 	struct host *host = s->all->host;
 	struct buf *out = &s->req.data;
 	int r;
@@ -315,7 +311,7 @@ static void read_again(struct tier_snapshots *s)
 /* Afterwards the metadata has every upload that the producers' records refer to. */
 static void commit_number(struct tier_snapshots *s)
 {
-	uint64_t number = metadata_tiering(metadata_of(s))->snapshot_cnt + 1;
+	uint64_t number = metadata_tiering(host_metadata(s->all->host))->snapshot_cnt + 1;
 	struct metadata_cmd cmd = { .kind = METADATA_TIER,
 				    .tier = { .action = TIER_SNAPSHOT, .generation = number } };
 
@@ -347,12 +343,12 @@ static void on_listed(struct tier_snapshots *s)
 	}
 	s->is_checked = true;
 	if (is_behind(s))
-		s->behind_ms = tier_now(s->all) + (s->all->host->cluster ? LAG_MS : 1);
+		s->behind_ms = host_round_ms(s->all->host) + (s->all->host->cluster ? LAG_MS : 1);
 	if (!was_checked || !may_write(s)) {
 		end(s, s->final == FINAL_RUNNING ? -ECANCELED : 0);
 		s->due_ms = 0;
 	} else if (s->offsets.is_changed && !s->final) {
-		s->ends_ms = tier_now(s->all) + 1 +
+		s->ends_ms = host_round_ms(s->all->host) + 1 +
 			     MIN(s->all->host->options->config.snapshot_interval_ms / 4, COMMIT_MS);
 		host_wake(s->all->host);
 	} else if (is_changed(s)) {
@@ -364,7 +360,7 @@ static void on_listed(struct tier_snapshots *s)
 
 static void list(struct tier_snapshots *s)
 {
-	tier_snapshot_prefix(metadata_cluster_id(metadata_of(s)), s->req.key);
+	tier_snapshot_prefix(metadata_cluster_id(host_metadata(s->all->host)), s->req.key);
 	request(s, BUCKET_LIST, on_listed);
 }
 

@@ -92,7 +92,7 @@ int tiering_trim(struct tiering *all, const struct part_trim *v, unsigned cnt,
 		return -ENOMEM;
 	t->token = token;
 	t->local.done = on_local;
-	t->until_ms = tier_now(all) + all->host->options->config.request_timeout_ms;
+	t->until_ms = host_round_ms(all->host) + all->host->options->config.request_timeout_ms;
 	r = select_entries(v, cnt, false, t->v)
 		    ? parts_trim(all->host->parts, t->v, local_cnt, &t->local, why)
 		    : 0;

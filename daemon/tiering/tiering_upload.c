@@ -357,7 +357,8 @@ static void await_replicas(struct tier_job *j)
 
 	if (part_sync_copies(j->part, u->target))
 		upload_choose_name(j);
-	else if (tier_now(j->all) - u->began_ms >= j->all->host->options->config.request_timeout_ms)
+	else if (host_round_ms(j->all->host) - u->began_ms >=
+		 j->all->host->options->config.request_timeout_ms)
 		job_end(j, -ECANCELED);
 	else
 		job_sleep(j, backoff_nth_ms(u->poll_cnt++, SYNC_POLL_MS, SYNC_POLL_MAX_MS),
@@ -373,7 +374,7 @@ static void begin(struct tier_job *j)
 	PRE(!p->must_resume && (!p->replica || part_is_led(p)));
 	/* A replacement drops all ranges, so the local log must have their records. */
 	ERGO(j->kind == &job_replace, p->log->start_offset <= j->remote.extent.start);
-	u->began_ms = tier_now(j->all);
+	u->began_ms = host_round_ms(j->all->host);
 	u->target = tier_committed_end(p);
 	u->rewrite_cnt = p->log->rewrite_cnt;
 	u->extent = j->remote.extent;

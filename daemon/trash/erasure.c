@@ -165,7 +165,7 @@ void erasure_request(struct erasure *e, bool is_urgent)
 {
 	struct host *host = e->host;
 
-	if (!net_is_mount(host->options->node) && !host->options->bucket)
+	if (!host_is_mount(host) && !host->options->bucket)
 		timer_arm_by(&host->timers, &e->start,
 			     host->mono_us / 1000 + (is_urgent ? URGENT_MS : DEFERRED_MS));
 }

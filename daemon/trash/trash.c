@@ -28,30 +28,20 @@ struct purge {
 	bool is_waiting;
 };
 
-static const struct metadata *md_of(const struct host *host)
-{
-	return metalog_state(host->meta);
-}
-
 static const char *name_of(const struct trash_entry *e)
 {
 	return e->state->key + 1;
 }
 
-static bool is_mount(const struct host *host)
-{
-	return net_is_mount(host->options->node);
-}
-
 void trash_prepare(const struct host *host, struct metadata_cmd *cmd)
 {
-	const struct metadata *md = md_of(host);
+	const struct metadata *md = host_metadata(host);
 	const struct metadata_topic *t = metadata_find_topic_id(md, cmd->topic_id);
 	const struct metadata_group *g = metadata_find_group_id(md, cmd->group_id);
 
 	/* A client-only mount leaves the retention to the controller. */
 	if ((cmd->kind == METADATA_DELETE ? !t : cmd->kind != METADATA_GROUP_DELETE || !g) ||
-	    (!host->config.trash_retention_ms && !is_mount(host)))
+	    (!host->config.trash_retention_ms && !host_is_mount(host)))
 		return;
 	cmd->life = cmd->kind == METADATA_DELETE ? t->trash.life : g->trash.life;
 	cmd->kind = cmd->kind == METADATA_DELETE ? METADATA_TRASH : METADATA_GROUP_TRASH;
@@ -115,7 +105,8 @@ static bool find_entry(const struct host *host, const char *text, size_t len,
 	char entry[TRASH_KEY_LEN + 1];
 
 	snprintf(entry, sizeof(entry), "%.*s", (int)len, text);
-	if (metadata_trash_at(md_of(host), metadata_trash_find(md_of(host), entry), ret))
+	if (metadata_trash_at(host_metadata(host), metadata_trash_find(host_metadata(host), entry),
+			      ret))
 		return true;
 	sentence_refuse(why->text,
 			"the trash has no such entry; see trash/topics and trash/groups");
@@ -162,7 +153,7 @@ static void continue_purge(struct purge *p)
 	struct trash_entry e;
 	int r = 0;
 
-	for (uint32_t i = 0; !r && metadata_trash_at(md_of(host), i, &e); i++)
+	for (uint32_t i = 0; !r && metadata_trash_at(host_metadata(host), i, &e); i++)
 		if (e.state->life <= p->end && !check_delete(host, &e, &p->caller, &why))
 			r = propose(host, &e, &p->caller, NULL, &p->done, &why);
 	p->is_waiting = r == -EINPROGRESS;
@@ -181,7 +172,7 @@ static int purge_all(struct trash *t, const struct be_caller *c, struct completi
 		return -ENOMEM;
 	*p = (struct purge){ .trash = t,
 			     .caller = *c,
-			     .end = metadata_applied_index(md_of(t->host)),
+			     .end = metadata_applied_index(host_metadata(t->host)),
 			     .done.done = on_purged,
 			     .token = token };
 	list_put(&t->purges, &p->link);
@@ -283,7 +274,7 @@ static void on_evicted(struct completion *token, int err, const struct be_why *w
 /* Proposes the purge, unless it has become unnecessary. */
 static void evict(struct trash *t, const struct trash_victim *v)
 {
-	const struct metadata *md = md_of(t->host);
+	const struct metadata *md = host_metadata(t->host);
 	const struct metadata_topic *mt = v->is_topic ? metadata_find_topic_id(md, v->id) : NULL;
 	const struct metadata_group *mg = v->is_topic ? NULL : metadata_find_group_id(md, v->id);
 	struct trash_entry e = { .topic = mt, .id = v->id };
@@ -352,7 +343,7 @@ static bool is_dropped_due(void *ctx, const char *dir, const uint8_t topic_id[16
 	int64_t retention_ms = host->config.trash_retention_ms;
 
 	if (!retention_ms || store_steady_ms(host->store) - retention_ms >= time_ms ||
-	    !metadata_find_topic_id(md_of(host), topic_id))
+	    !metadata_find_topic_id(host_metadata(host), topic_id))
 		return true;
 	if (store_is_deleting(host->store) || !store_check_space(host->store))
 		return false;
@@ -369,8 +360,9 @@ static void on_timer(struct timer *timer)
 	LIST_FOREACH_SAFE(pos, tmp, &t->purges)
 		if (!LIST_ENTRY(pos, struct purge, link)->is_waiting)
 			continue_purge(LIST_ENTRY(pos, struct purge, link));
-	if (!host->meta || (!metadata_trash_cnt(md_of(host)) && !dropped_exists(host->store)) ||
-	    is_mount(host) || host->options->bucket)
+	if (!host->meta ||
+	    (!metadata_trash_cnt(host_metadata(host)) && !dropped_exists(host->store)) ||
+	    host_is_mount(host) || host->options->bucket)
 		return;
 	timer_arm_by(&host->timers, timer, host->mono_us / 1000 + BACKOFF_LONG_MS);
 	if (!host->fs || !host->ready || parts_are_rejoining(host->parts) || *t->path)
@@ -414,7 +406,7 @@ void trash_on_applied(struct trash *t, const struct metadata_result *res)
 		return;
 	/* An unclean election leaves one in-sync replica. A broker that was down sees it only here,
 	 * and must keep the records that it drops. */
-	mt = metadata_find_topic_id(md_of(t->host), res->topic_id);
+	mt = metadata_find_topic_id(host_metadata(t->host), res->topic_id);
 	if (__builtin_popcount(mt->partitions[res->partition].in_sync) != 1)
 		return;
 	p = host_stored_topic(t->host, mt->id)->parts[res->partition];
@@ -461,7 +453,7 @@ void trash_fini(struct trash *t)
 void trash_metrics(const struct trash *t, struct buf *out)
 {
 	metrics_number(out, "topicfs_trash_entries", "gauge", "", "Topics and groups in the trash.",
-		       metadata_trash_cnt(md_of(t->host)));
+		       metadata_trash_cnt(host_metadata(t->host)));
 	metrics_number(out, "topicfs_trash_evictions", "counter", "",
 		       "Entries that this broker has purged before trash.retention.ms.",
 		       t->eviction_cnt);
@@ -472,7 +464,7 @@ const char *be_trash_at(struct host *host, uint32_t idx, struct be_topic **ret_t
 {
 	struct trash_entry e;
 
-	if (!metadata_trash_at(md_of(host), idx, &e))
+	if (!metadata_trash_at(host_metadata(host), idx, &e))
 		return NULL;
 	*ret_topic = e.topic ? host_stored_topic(host, e.id) : NULL;
 	*ret_group = e.topic ? NULL : coordinator_group_by_id(host->groups, e.id);
@@ -491,11 +483,11 @@ int be_trash_restore(struct host *host, const char *entry, const char *name,
 
 uint32_t be_trash_find(struct host *host, const char *entry)
 {
-	return metadata_trash_find(md_of(host), entry);
+	return metadata_trash_find(host_metadata(host), entry);
 }
 
 const struct acl_frozen *be_trash_frozen(struct host *host, enum acl_resource type,
 					 const uint8_t id[16])
 {
-	return metadata_frozen(md_of(host), type, id);
+	return metadata_frozen(host_metadata(host), type, id);
 }

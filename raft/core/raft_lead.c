@@ -88,7 +88,7 @@ void raft_lead_commit(struct raft *r)
 }
 
 /* Steps down if a majority has not been heard from, even if no other leader is known. */
-static void check_quorum(struct raft *r)
+void raft_lead_tick(struct raft *r)
 {
 	uint64_t heard[RAFT_MEMBER_MAX];
 	unsigned cnt = 0;
@@ -102,11 +102,6 @@ static void check_quorum(struct raft *r)
 	r->deadline_ms = r->now_ms + r->o.election_ms;
 	if (!raft_is_majority(r, heard, cnt))
 		raft_follow(r, r->term, 0);
-}
-
-void raft_lead_tick(struct raft *r)
-{
-	check_quorum(r);
 }
 
 /* The number of entries from index that fit in one message. */

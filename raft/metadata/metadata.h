@@ -385,8 +385,6 @@ enum topic_compression metadata_default_compression(const struct metadata *md);
 enum topic_storage metadata_default_storage(const struct metadata *md);
 /* The cluster's wire version. Only its formats may be written. It never falls. */
 unsigned metadata_version(const struct metadata *md);
-/* The setting `sync` of a topic in a cluster, which no static broker setting affects. */
-bool metadata_topic_syncs(const struct metadata *md, const struct metadata_topic *t);
 /* Logins are open until an upgrade is finalized. */
 enum login_access metadata_login_access(const struct metadata *md);
 const struct upgrade_state *metadata_upgrade(const struct metadata *md);
@@ -469,5 +467,7 @@ MUST_CHECK int metadata_rehearse(struct metadata *copy, const struct metadata_cm
 
 /* The node's bit in the partition's sets, or 0 if it hosts no replica. */
 uint8_t metadata_replica(const struct metadata_partition *p, uint32_t node);
+
+bool metadata_is_zero(const uint8_t id[16]);
 
 #endif

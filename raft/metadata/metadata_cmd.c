@@ -190,7 +190,8 @@ static bool has_settings(enum metadata_kind kind)
 	return can_assign(kind) || kind == METADATA_CREATE_INTERNAL;
 }
 
-bool metadata_cmd_is_extended(const struct metadata_cmd *cmd)
+/* Whether the command requires wire version 8. */
+static bool metadata_cmd_is_extended(const struct metadata_cmd *cmd)
 {
 	if (!has_settings(cmd->kind))
 		return cmd->kind == METADATA_OVERRIDES;
@@ -202,7 +203,8 @@ bool metadata_cmd_is_extended(const struct metadata_cmd *cmd)
 	return can_assign(cmd->kind) && (cmd->basis || cmd->assign_cnt || cmd->needs_live);
 }
 
-bool metadata_cmd_has_new_compression(const struct metadata_cmd *cmd)
+/* Whether the command has the flag METADATA_CMD_NEW_COMPRESSION. */
+static bool metadata_cmd_has_new_compression(const struct metadata_cmd *cmd)
 {
 	if (cmd->kind == METADATA_BROKER || cmd->kind == METADATA_JOIN)
 		return cmd->defaults_to_producer;

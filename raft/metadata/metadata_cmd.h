@@ -374,10 +374,6 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out);
  * -EPROTONOSUPPORT (of a newer version, or with a setting or kind that this build does not know).
  */
 MUST_CHECK int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret);
-/* Whether the command requires wire version 8. */
-bool metadata_cmd_is_extended(const struct metadata_cmd *cmd);
-/* Whether the command has the flag METADATA_CMD_NEW_COMPRESSION. */
-bool metadata_cmd_has_new_compression(const struct metadata_cmd *cmd);
 /* "create" for METADATA_CREATE. */
 const char *metadata_kind_name(enum metadata_kind kind);
 /* Whether it is a command on subjects and their schemas, which are called by name. */

@@ -74,7 +74,8 @@ bool metadata_has_one_leader(const struct metadata *md, const struct metadata_to
 	       !(t->partition_cnt > 1 && metadata_has_role(md, t, ROLE_TRANSACTION_DATA));
 }
 
-uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t)
+/* Replicas and leaders are spread evenly: whose turn it is. */
+static uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t)
 {
 	return metadata_has_one_leader(md, t) ? 0 : md->turn++;
 }

@@ -114,7 +114,8 @@ uint8_t metadata_electable(const struct metadata *md, const struct metadata_part
 
 /* ---- Survivors: see docs/internals/decisions/survivors.md ---- */
 
-bool metadata_topic_syncs(const struct metadata *md, const struct metadata_topic *t)
+/* The setting `sync` of a topic in a cluster, which no static broker setting affects. */
+static bool metadata_topic_syncs(const struct metadata *md, const struct metadata_topic *t)
 {
 	if (metadata_version(md) < SINCE_SYNC_DEFAULT)
 		return false;
@@ -392,11 +393,6 @@ void metadata_place(struct metadata *md, struct metadata_topic *t, uint32_t old_
 
 /* ---- Commands ---- */
 
-static struct metadata_topic *topic_at(struct metadata *md, uint32_t idx)
-{
-	return CONTAINER_OF(md->topics.entries[idx], struct metadata_topic, entry);
-}
-
 /* Creates the cluster with its first broker, which has all data. Earlier registrations hold no
  * replicas, so they are dropped. */
 static void create_cluster(struct metadata *md, const struct metadata_cmd *cmd)
@@ -406,7 +402,7 @@ static void create_cluster(struct metadata *md, const struct metadata_cmd *cmd)
 	md->broker_cnt = 0;
 	metadata_register(md, cmd)->is_live = true;
 	for (uint32_t i = 0; i < md->topics.cnt; i++)
-		metadata_place(md, topic_at(md, i), 0, NULL);
+		metadata_place(md, metadata_catalog_topic_at(md, i), 0, NULL);
 }
 
 void metadata_take_share(struct metadata *md, const struct metadata_topic *t,
@@ -457,7 +453,7 @@ static void join(struct metadata *md, const struct metadata_cmd *cmd)
 
 	metadata_register(md, cmd)->is_live = true;
 	for (uint32_t i = 0; i < md->topics.cnt; i++) {
-		struct metadata_topic *t = topic_at(md, i);
+		struct metadata_topic *t = metadata_catalog_topic_at(md, i);
 
 		for (uint32_t k = 0; k < t->partition_cnt; k++) {
 			struct metadata_partition *p = &t->partitions[k];
@@ -474,7 +470,7 @@ static void end_session(struct metadata *md, const struct metadata_cmd *cmd)
 {
 	metadata_broker(md, cmd->node)->is_live = false;
 	for (uint32_t i = 0; i < md->topics.cnt; i++) {
-		struct metadata_topic *t = topic_at(md, i);
+		struct metadata_topic *t = metadata_catalog_topic_at(md, i);
 
 		for (uint32_t k = 0; k < t->partition_cnt; k++)
 			if (metadata_replica(&t->partitions[k], cmd->node))

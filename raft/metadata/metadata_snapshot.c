@@ -117,13 +117,11 @@ static void put_forwarder(struct buf *out, const struct metadata_forwarder *f)
 	buf_put_le32(out, f->answer_cnt);
 	for (uint32_t i = 0; i < f->answer_cnt; i++) {
 		const struct metadata_answer *a = &f->answers[i];
-		size_t len = a->sentence ? strlen(a->sentence) : 0;
 
 		buf_put_le64(out, a->number);
 		buf_put_le32(out, (uint32_t)a->err);
 		buf_put(out, a->id, 16);
-		buf_put_le16(out, (uint16_t)len);
-		buf_put(out, a->sentence, len);
+		buf_put_word16(out, word_of(a->sentence));
 	}
 }
 
@@ -346,16 +344,11 @@ static int get_answer(struct cursor *c, struct metadata_forwarder *f)
 	int32_t err = (int32_t)cur_get_le32(c);
 	char sentence[SENTENCE_MAX];
 	uint8_t id[16];
-	const char *text;
-	size_t len;
 
 	cur_copy(c, 16, id);
-	len = cur_get_le16(c);
-	text = cur_get(c, len);
-	if (c->err || len >= SENTENCE_MAX || memchr(text, '\0', len) || err > 0 || err < -4095)
+	cur_copy_str(c, cur_get_le16(c), SENTENCE_MAX - 1, sentence);
+	if (c->err || err > 0 || err < -4095)
 		return -EBADMSG;
-	memcpy(sentence, text, len);
-	sentence[len] = '\0';
 	for (uint32_t i = 0; i < f->answer_cnt; i++)
 		if (f->answers[i].number == number)
 			return -EBADMSG;

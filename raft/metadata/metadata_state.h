@@ -261,7 +261,6 @@ struct metadata_forwarder *metadata_admit(struct metadata *md, const struct meta
 					  uint64_t index, struct metadata_result *ret,
 					  uint8_t ret_id[16]);
 void metadata_free_forwarder(struct metadata_forwarder *f);
-bool metadata_is_zero(const uint8_t id[16]);
 
 /* ---- Subjects and schemas: metadata_subject.c ---- */
 
@@ -388,8 +387,6 @@ uint8_t metadata_electable(const struct metadata *md, const struct metadata_part
 
 /* ---- Which brokers: metadata_placement.c ---- */
 
-/* Replicas and leaders are spread evenly: whose turn it is. */
-uint32_t metadata_take_turn(struct metadata *md, const struct metadata_topic *t);
 /* Who gets the next replica of a partition that has fewer than there are such brokers. It may have
  * one that is leaving. */
 uint32_t metadata_next_broker(struct metadata *md, const struct metadata_topic *t,

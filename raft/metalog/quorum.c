@@ -176,9 +176,6 @@ int quorum_open(struct metalog *m, const struct quorum_options *o, int64_t mono_
 	q->loaded_version = metadata_version(m->md);
 	list_init(&q->changes);
 	list_init(&q->marks);
-	buf_init(&q->out);
-	buf_init(&q->in);
-	buf_init(&q->piece);
 	ro.id = quorum_id(o->node, store_directory_id(m->store));
 	r = quorum_state_load(m->store, &q->state);
 	if (r == -ENOENT || (!r && !q->state.term && !m->log->next_offset)) {

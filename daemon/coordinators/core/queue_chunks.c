@@ -256,7 +256,7 @@ static void discard(struct queue *q, uint32_t idx)
 	chunks_remove(q, idx);
 }
 
-void chunks_cut_below(struct queue *q, int64_t start)
+static void chunks_cut_below(struct queue *q, int64_t start)
 {
 	struct queue_chunk *c;
 

@@ -51,7 +51,6 @@ struct queue_entry *entry_next(const struct queue *q, int64_t off);
 /* Marks a range without entries as done, and advances the start. */
 void chunks_finish(struct queue *q, int64_t from, int64_t to);
 /* These two forget the state before or from an offset. There must be no entries in that part. */
-void chunks_cut_below(struct queue *q, int64_t start);
 void chunks_cut_from(struct queue *q, int64_t end);
 
 /* ---- queue_keys.c ---- */

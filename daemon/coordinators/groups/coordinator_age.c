@@ -99,7 +99,7 @@ static void on_due(struct timer *t)
 		probe_step(LIST_ENTRY(pos, struct probe, link));
 	}
 	if (!list_is_empty(&c->probes.due) && c->probes.load_cnt < LOADS_MAX)
-		timer_arm(&c->host->timers, t, watch_now_ms(c) + 1);
+		timer_arm(&c->host->timers, t, host_round_ms(c->host) + 1);
 }
 
 /* It reads at once, while the data that it has waited for is still cached. */
@@ -111,7 +111,7 @@ static void on_loaded(struct part_cursor *cursor)
 	c->probes.load_cnt--;
 	probe_step(probe);
 	if (!list_is_empty(&c->probes.due))
-		timer_arm_by(&c->host->timers, &c->probes.timer, watch_now_ms(c) + 1);
+		timer_arm_by(&c->host->timers, &c->probes.timer, host_round_ms(c->host) + 1);
 }
 
 static void probe_start(struct coord_group *g, struct be_partition *p, int64_t off)
@@ -135,7 +135,7 @@ static void probe_start(struct coord_group *g, struct be_partition *p, int64_t o
 	if (may_read(c))
 		probe_step(probe);
 	else
-		timer_arm_by(&c->host->timers, &c->probes.timer, watch_now_ms(c) + 1);
+		timer_arm_by(&c->host->timers, &c->probes.timer, host_round_ms(c->host) + 1);
 }
 
 void coord_refresh_end(struct coord_group *g, struct be_partition *p)

@@ -20,7 +20,7 @@
 void coord_note_attendance(struct coord_group *g, bool is_attended)
 {
 	struct coord_runs *r = &g->watch->runs;
-	int64_t now_ms = watch_now_ms(g->c);
+	int64_t now_ms = host_round_ms(g->c->host);
 
 	if (is_attended && !r->is_attended) {
 		r->pause_ms = r->seen_ms ? now_ms - r->seen_ms : 0;
@@ -53,13 +53,13 @@ static int64_t paused_ms(const struct coord_group *g, const struct coord_backlog
 	const struct coord_runs *r = &g->watch->runs;
 	int64_t stored_ms = g->c->host->now_ms - MAX(g->emptied_ms, b->commit_ms);
 
-	return r->seen_ms ? MIN(stored_ms, watch_now_ms(g->c) - r->seen_ms) : stored_ms;
+	return r->seen_ms ? MIN(stored_ms, host_round_ms(g->c->host) - r->seen_ms) : stored_ms;
 }
 
 static void follow_run(struct coord_group *g, const struct coord_backlog *b)
 {
 	struct coord_runs *r = &g->watch->runs;
-	int64_t now_ms = watch_now_ms(g->c);
+	int64_t now_ms = host_round_ms(g->c->host);
 
 	r->waits_ms = !b->lag ? 0 : r->waits_ms ?: now_ms;
 	if (!r->is_attended)
@@ -76,7 +76,7 @@ static void follow_run(struct coord_group *g, const struct coord_backlog *b)
 static void check_unattended(struct coord_group *g, const struct coord_backlog *b)
 {
 	const struct coord_runs *r = &g->watch->runs;
-	int64_t now_ms = watch_now_ms(g->c), pause_ms = paused_ms(g, b);
+	int64_t now_ms = host_round_ms(g->c->host), pause_ms = paused_ms(g, b);
 
 	if (r->is_attended || !b->lag || !(g->queue || r->has_grown) ||
 	    MIN(pause_ms, MAX(now_ms - r->waits_ms, b->age_ms)) < coord_pause_limit_ms(g))
@@ -102,7 +102,7 @@ void coord_note_deleted(struct coord_group *g, struct be_partition *p, int64_t s
 	/* A mirror has offsets without records, which only an earlier sample could tell apart. */
 	if (!part_has_whole_history(p) && (m->next >= 0 || !p->topic->mirror)) {
 		m->lost_cnt += start - MAX(o->offset, m->accounted);
-		m->lost_ms = watch_now_ms(g->c);
+		m->lost_ms = host_round_ms(g->c->host);
 	}
 	m->accounted = start;
 }
@@ -118,7 +118,8 @@ void coord_report_lost(struct coord_group *g, const struct be_topic *t)
 		if (!m || !m->lost_cnt)
 			continue;
 		o = group_offset_find(g->core, t->id, i);
-		if (watch_now_ms(g->c) - m->lost_ms > LOSS_INTERVALS * watch_interval_ms(g) &&
+		if (host_round_ms(g->c->host) - m->lost_ms >
+			    LOSS_INTERVALS * watch_interval_ms(g) &&
 		    (g->watch->runs.is_attended || !o || o->offset >= m->next))
 			m->lost_cnt = 0;
 		lost_cnt += m->lost_cnt;
@@ -187,7 +188,7 @@ void coord_backlog_add(const struct coord_group *g, struct be_partition *p, int6
 static void check_risk(struct coord_group *g, const struct coord_backlog *b)
 {
 	struct coord_watch *w = g->watch;
-	int64_t now_ms = watch_now_ms(g->c);
+	int64_t now_ms = host_round_ms(g->c->host);
 
 	if (b->risk < RISK_MIN) {
 		w->risk_ms = 0;
@@ -215,7 +216,7 @@ static void check_risk(struct coord_group *g, const struct coord_backlog *b)
 static void check_letters(struct coord_group *g, const struct coord_backlog *b)
 {
 	struct coord_window *v = g->watch->windows;
-	struct coord_window now = { watch_now_ms(g->c), b->end - b->lag, g->letters };
+	struct coord_window now = { host_round_ms(g->c->host), b->end - b->lag, g->letters };
 	uint64_t cnt;
 
 	if (!v[0].start_ms) {

@@ -118,7 +118,8 @@ void coord_begin(struct coordinator *c, struct be_member *m)
 		       "cannot commit the initial offsets of a member's partitions");
 }
 
-void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_partition *p)
+/* The log of p was opened: where the group was to begin at its end that is committed. */
+static void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_partition *p)
 {
 	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
 	int r = o && !group_offset_is_committed(o) ? begin_at_end(c, g, p) : 0;

@@ -49,11 +49,6 @@ struct hold_request {
 	int64_t end; /* once it has run: the end of the group's log; before that 0 */
 };
 
-static int64_t now_of(const struct coordinator *c)
-{
-	return c->host->mono_us / 1000;
-}
-
 /* ---- Holds ---- */
 
 static struct coord_hold *find_hold(const struct coordinator *c, uint64_t token)
@@ -110,7 +105,7 @@ static int hold_new(struct coordinator *c, struct coord_group *g, uint64_t token
 				  .token = token,
 				  .instance = instance,
 				  .blocks = blocks,
-				  .ask_ms = now_of(c) + ASK_MIN_MS };
+				  .ask_ms = host_round_ms(c->host) + ASK_MIN_MS };
 	h->offsets.on_orphaned = on_orphaned;
 	h->offsets.member = member_after(*value, cnt);
 	len -= h->offsets.member ? sizeof(uint64_t) : 0;
@@ -309,8 +304,10 @@ static int run(struct coordinator *c, struct hold_request *q, struct be_why *why
 		return r;
 	/* The offsets refer to records that are not visible here yet. */
 	q->since = parts_since(parts);
-	return now_of(c) - q->since_ms < c->host->options->config.request_timeout_ms / 2 ? -EAGAIN
-											 : -EINVAL;
+	return host_round_ms(c->host) - q->since_ms <
+			       c->host->options->config.request_timeout_ms / 2
+		       ? -EAGAIN
+		       : -EINVAL;
 }
 
 static void respond(struct coordinator *c, const struct hold_request *q, int err,
@@ -333,8 +330,9 @@ static void advance(struct coordinator *c, struct hold_request *q)
 	struct be_why why = { 0 };
 	int r = q->end ? 0 : run(c, q, &why);
 
-	if (r == -EAGAIN && now_of(c) - q->since_ms < c->host->options->config.request_timeout_ms) {
-		timers_wake_at(&c->host->timers, now_of(c) + POLL_MS);
+	if (r == -EAGAIN &&
+	    host_round_ms(c->host) - q->since_ms < c->host->options->config.request_timeout_ms) {
+		timers_wake_at(&c->host->timers, host_round_ms(c->host) + POLL_MS);
 		return;
 	}
 	if (q->end && !part_sync_copies(q->g->home, q->end))
@@ -361,7 +359,7 @@ void coordinator_on_hold(struct coordinator *c, uint32_t node, const struct hold
 	*q = (struct hold_request){ .g = coord_group_of(g),
 				    .node = node,
 				    .since = parts_since(c->host->parts),
-				    .since_ms = now_of(c) };
+				    .since_ms = host_round_ms(c->host) };
 	list_put(&c->hold_requests, &q->link);
 	hold_message_encode(m, &q->bytes);
 	if (buf_err(&q->bytes) || hold_message_decode(q->bytes.data, q->bytes.len, &q->m))
@@ -379,9 +377,9 @@ void coordinator_step_holds(struct coordinator *c)
 					    .flags = h->is_orphaned ? HOLD_IS_ORPHANED : 0,
 					    .token = h->token };
 
-		if (now_of(c) >= h->ask_ms) {
-			h->ask_ms =
-				now_of(c) + backoff_nth_ms(++h->ask_cnt, ASK_MIN_MS, ASK_MAX_MS);
+		if (host_round_ms(c->host) >= h->ask_ms) {
+			h->ask_ms = host_round_ms(c->host) +
+				    backoff_nth_ms(++h->ask_cnt, ASK_MIN_MS, ASK_MAX_MS);
 			memcpy(ask.group_id, h->g->be.id, 16);
 			hold_message_send(
 				c->host,

@@ -619,8 +619,6 @@ MUST_CHECK int coord_begin_by_hand(struct coordinator *c, struct coord_group *g,
 /* Whether logs that are elsewhere still have what the group has dealt with: before a member reads.
  * -EAGAIN. */
 MUST_CHECK int coord_check_shares(struct coordinator *c, struct be_member *m);
-/* The log of p was opened: where the group was to begin at its end that is committed. */
-void coord_begin_late(struct coordinator *c, struct coord_group *g, struct be_partition *p);
 
 /* coordinator_offset.c */
 /* Fails with -ENOENT and why. */

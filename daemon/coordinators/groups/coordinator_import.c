@@ -6,11 +6,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-static int reject(struct be_why *why, int err, const char *text)
-{
-	return why_fail(why, err, "%s", text);
-}
-
 static bool is_stored(const struct coord_group *g, const struct offset_change *c)
 {
 	const struct group_offset *o =
@@ -30,7 +25,7 @@ static bool is_stored(const struct coord_group *g, const struct offset_change *c
 static int await(int result, struct be_why *why)
 {
 	if (!result || result == -EINPROGRESS || result == -EEXIST)
-		return reject(why, -EAGAIN, "the group is still being created");
+		return why_fail(why, -EAGAIN, "the group is still being created");
 	snprintf(why->text, sizeof(why->text), "the group cannot be created: %s",
 		 log_errno_name(result));
 	return result;
@@ -70,26 +65,26 @@ int coordinator_import(struct coordinator *c, struct group_import *import, struc
 	int r;
 
 	if (coordinator_term(c, coordinator_route(c, import->name) % c->shard_cnt) < 0)
-		return reject(why, -EAGAIN, "the group has no coordinator");
+		return why_fail(why, -EAGAIN, "the group has no coordinator");
 	if (!g)
 		return await(coordinator_create_as(c, &import->owner, import->name,
 						   0777 & ~import->mode, NULL),
 			     why);
 	if (coord_settle(c, g))
-		return reject(why, -EAGAIN, "the group's state cannot be written");
+		return why_fail(why, -EAGAIN, "the group's state cannot be written");
 	if (be_group_check_empty(c->host, &g->be, why) || g->kafka.roster.cnt ||
 	    !list_is_empty(&g->pending) || g->held)
-		return reject(why, -EBUSY, "the group has local members");
+		return why_fail(why, -EBUSY, "the group has local members");
 	if (g->be.is_queue != import->is_queue && import->is_queue && coordinator_is_unused(&g->be))
 		return await(coordinator_configure_as(c, &(struct identity){ 0 }, &g->be,
 						      word_of("mode=queue\n"), NULL),
 			     why);
 	if (g->be.is_queue != import->is_queue)
-		return reject(why, -EMEDIUMTYPE,
-			      import->is_queue ? "the local group is not a queue"
-					       : "the local group is a queue");
+		return why_fail(why, -EMEDIUMTYPE,
+				import->is_queue ? "the local group is not a queue"
+						 : "the local group is a queue");
 	r = store(c, g, import);
 	return !r ? 0
-		  : reject(why, r,
-			   r == -EAGAIN ? "the offsets are not synced yet" : log_errno_name(r));
+		  : why_fail(why, r,
+			     r == -EAGAIN ? "the offsets are not synced yet" : log_errno_name(r));
 }

@@ -17,11 +17,6 @@
 /* The offsets in one batch. With the longest metadata, they have a quarter of the largest batch. */
 #define BATCH_OFFSETS_MAX 4096U
 
-static int refuse(struct be_why *why, int err, const char *text)
-{
-	return why_fail(why, err, "%s", text);
-}
-
 /* ---- Commits ---- */
 
 int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g, struct pending *p,
@@ -58,7 +53,7 @@ static int next_entry(struct coordinator *c, struct cursor *in, struct group_ent
 	struct be_topic *t;
 
 	if (group_entry_get(in, ret) || topic_name_check_len(ret->topic.text, ret->topic.len))
-		return refuse(why, -EINVAL, "malformed entry");
+		return why_fail(why, -EINVAL, "malformed entry");
 	snprintf(name, sizeof(name), "%.*s", (int)ret->topic.len, ret->topic.text);
 	t = host_topic_find(c->host, name);
 	if (!t || !topic_is_consumable(t) || ret->partition >= t->part_cnt)
@@ -84,7 +79,7 @@ static int put_deletion(struct coordinator *c, struct coord_group *g,
 	if (access_offsets(c, caller, part->topic, &p->checked, why))
 		return -EKEYREJECTED;
 	if (group_wants(g->core, part->topic->name))
-		return refuse(why, -EBUSY, "a member of the group subscribes to the topic");
+		return why_fail(why, -EBUSY, "a member of the group subscribes to the topic");
 	if (!group_offset_find(g->core, part->topic->id, part->number))
 		return 0;
 	return pending_put(c, g, p, part, -1, NULL);
@@ -242,7 +237,7 @@ int coord_write_kafka(struct coordinator *c, struct coord_group *g, const struct
 	if (kind == GROUP_CHANGE_DELETE)
 		return delete_entries(c, g, caller, &in, why);
 	if (kind != GROUP_CHANGE_LABEL || group_label_get(&in, &label) || cur_left(&in))
-		return refuse(why, -EINVAL, "this file is for the Kafka gateway; use commit");
+		return why_fail(why, -EINVAL, "this file is for the Kafka gateway; use commit");
 	return coordinator_set_label(c, &g->be, &label);
 }
 

@@ -10,11 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static int64_t mono_ms(const struct coordinator *c)
-{
-	return c->host->mono_us / 1000;
-}
-
 void member_free(struct be_member *m)
 {
 	if (!m)
@@ -75,9 +70,9 @@ static int join(struct coordinator *c, struct be_member *m, struct group_join *j
 		return -ENOMEM;
 	coord_prepare_join(c, m, j);
 	if (m->slot == GROUP_NONE)
-		r = group_join(m->g->core, mono_ms(c), j, &slot, sentence);
+		r = group_join(m->g->core, host_round_ms(c->host), j, &slot, sentence);
 	else
-		r = group_resubscribe(m->g->core, mono_ms(c), m->slot, j, sentence);
+		r = group_resubscribe(m->g->core, host_round_ms(c->host), m->slot, j, sentence);
 	if (r)
 		return why_fail(why, r, "%s", sentence);
 	if (group_member_get(m->g->core, slot, &v)) {
@@ -90,7 +85,7 @@ static int join(struct coordinator *c, struct be_member *m, struct group_join *j
 	coord_tell_topics(c, m->g);
 	if (is_new && group_excess_topic(m->g->core, slot)) {
 		coord_explain_excess(group_excess_topic(m->g->core, slot), why);
-		group_leave(m->g->core, mono_ms(c), slot);
+		group_leave(m->g->core, host_round_ms(c->host), slot);
 		m->slot = GROUP_NONE;
 		coord_on_events(c, m->g);
 		return -ENOSPC;
@@ -263,7 +258,7 @@ static int join_again(struct coordinator *c, struct be_member *m, struct join_re
 		r = access_group(c, m, why);
 	if (r)
 		return r;
-	group_on_line_dealt(m->g->core, mono_ms(c), m->slot);
+	group_on_line_dealt(m->g->core, host_round_ms(c->host), m->slot);
 	/* What is not said again stays. */
 	if (!asked.member)
 		asked.member = m->first.member;
@@ -286,7 +281,7 @@ static int sign(struct coordinator *c, struct be_member *m, struct be_why *why)
 			 m ? m->why : "not joined yet; write topics=a,b first");
 		return m ? -ESTALE : -EINVAL;
 	}
-	group_on_sign(m->g->core, mono_ms(c), m->slot);
+	group_on_sign(m->g->core, host_round_ms(c->host), m->slot);
 	return 0;
 }
 
@@ -480,7 +475,7 @@ int be_member_begin(struct host *host, struct be_member *m, int32_t tgid, struct
 				 m->why);
 		return r ? r : -ESTALE;
 	}
-	group_on_sign(m->g->core, mono_ms(c), m->slot);
+	group_on_sign(m->g->core, host_round_ms(c->host), m->slot);
 	/* What cannot be written now is not told: the member goes on with what it has. */
 	r = coord_settle(c, m->g);
 	if (m->slot == GROUP_NONE)
@@ -498,7 +493,7 @@ void be_member_waits(struct host *host, struct be_member *m)
 	struct coordinator *c = host->groups;
 
 	if (m->slot != GROUP_NONE)
-		group_on_wait(m->g->core, mono_ms(c), m->slot);
+		group_on_wait(m->g->core, host_round_ms(c->host), m->slot);
 	if (group_is_unsettled(m->g->core))
 		coord_touch(c, m->g);
 }
@@ -510,7 +505,7 @@ void be_member_interrupted(struct host *host, struct be_member *m)
 	if (m->slot == GROUP_NONE)
 		return;
 	m->read_ms = c->host->now_ms;
-	group_on_interrupt(m->g->core, mono_ms(c), m->slot);
+	group_on_interrupt(m->g->core, host_round_ms(c->host), m->slot);
 	timer_arm_by(&c->host->timers, &m->g->deadline, group_deadline_ms(m->g->core));
 }
 
@@ -521,7 +516,7 @@ void be_member_answered(struct host *host, struct be_member *m)
 	if (m->slot == GROUP_NONE)
 		return;
 	m->read_ms = c->host->now_ms;
-	group_on_sign(m->g->core, mono_ms(c), m->slot);
+	group_on_sign(m->g->core, host_round_ms(c->host), m->slot);
 	timer_arm_by(&c->host->timers, &m->g->deadline, group_deadline_ms(m->g->core));
 }
 
@@ -539,7 +534,7 @@ int be_member_line(struct host *host, struct be_member *m, struct buf *out)
 
 	if (m->slot == GROUP_NONE)
 		return -ESTALE;
-	group_on_line_dealt(m->g->core, mono_ms(c), m->slot);
+	group_on_line_dealt(m->g->core, host_round_ms(c->host), m->slot);
 	r = coord_settle(c, m->g);
 	if (r && r != -ESTALE)
 		return -ENOMSG;
@@ -706,7 +701,7 @@ bool be_member_rests(struct host *host, struct be_member *m, struct be_partition
 	int64_t until = group_rests_until(m->g->core, p->topic->id, p->number, off);
 
 	/* It is being delivered. */
-	if (until <= mono_ms(c) || (m->counted == p && m->counted_off == off))
+	if (until <= host_round_ms(c->host) || (m->counted == p && m->counted_off == off))
 		return false;
 	timer_arm_by(&c->host->timers, &m->g->retry, until);
 	return true;

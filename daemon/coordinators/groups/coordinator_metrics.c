@@ -146,13 +146,11 @@ void coordinator_metrics(struct coordinator *c, struct buf *out)
 	if (buf_err(&ages))
 		out->err = ages.err;
 	buf_fini(&ages);
-	metrics_family(out, "topicfs_group_commits_lowered", "counter", "",
-		       "Committed offsets that were past the end of the log at startup.");
-	buf_printf(out, "topicfs_group_commits_lowered_total %llu\n",
-		   (unsigned long long)c->rewound);
-	metrics_family(out, "topicfs_group_commits_fenced", "counter", "",
-		       "Commits rejected as stale.");
-	buf_printf(out, "topicfs_group_commits_fenced_total %llu\n", (unsigned long long)c->fenced);
+	metrics_number(out, "topicfs_group_commits_lowered", "counter", "",
+		       "Committed offsets that were past the end of the log at startup.",
+		       c->rewound);
+	metrics_number(out, "topicfs_group_commits_fenced", "counter", "",
+		       "Commits rejected as stale.", c->fenced);
 	metrics_number(out, "topicfs_state_rejected_requests", "counter", "",
 		       "Requests rejected because state has used up the memory budget.",
 		       c->host->memory.refusals);

@@ -123,7 +123,7 @@ static int check_end(const struct be_partition *p, int64_t offset, int64_t end, 
 }
 
 /* Who the caller is to the group, where the line has no words. */
-struct group_who coord_who_of(const struct be_member *m)
+static struct group_who coord_who_of(const struct be_member *m)
 {
 	if (!m)
 		return (struct group_who){ .kind = GROUP_BY_OTHER };

@@ -26,8 +26,6 @@ struct group_offset *pending_find(const struct pending *p, const struct be_parti
 /* Writes all offsets as one batch. */
 MUST_CHECK int pending_store(struct coordinator *c, struct coord_group *g, struct pending *p,
 			     struct be_why *why);
-/* The committer that a member, or NULL, is to its group. */
-struct group_who coord_who_of(const struct be_member *m);
 
 MUST_CHECK int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g,
 				      struct pending *p, struct be_partition *part,

@@ -53,7 +53,8 @@ static void report(const struct coord_group *g, const struct coord_problem *p, s
 
 	if (t || !p->has_topic)
 		health_report(h, p->condition, object,
-			      host->now_ms - (watch_now_ms(g->c) - p->since_ms), "%s", p->cause);
+			      host->now_ms - (host_round_ms(g->c->host) - p->since_ms), "%s",
+			      p->cause);
 }
 
 void coordinator_problems(struct coordinator *c, struct health *h)
@@ -102,7 +103,7 @@ static bool is_between_runs(const struct coord_group *g, int64_t age_ms)
 void coord_check_lag(struct coord_group *g, int64_t lag, const struct coord_backlog *b)
 {
 	struct coord_watch *w = g->watch;
-	int64_t now_ms = watch_now_ms(g->c), age_ms = b->age_ms;
+	int64_t now_ms = host_round_ms(g->c->host), age_ms = b->age_ms;
 	char age[64] = "";
 
 	/* A fast group can be that many records behind and still keep up. */
@@ -165,7 +166,7 @@ static void check_member(struct coord_group *g, const struct coord_who *who)
 	const struct coord_seen *seen = coord_seen_of(g->watch, who);
 	struct backlog b = backlog_of(g, who);
 	int64_t since_ms = MAX(b.since_ms, seen ? seen->moved_ms : 0);
-	int64_t stuck_ms = watch_now_ms(g->c) - since_ms;
+	int64_t stuck_ms = host_round_ms(g->c->host) - since_ms;
 	int64_t unread_ms = who->read_ms ? g->c->host->now_ms - who->read_ms : stuck_ms;
 	bool is_stream = who->file && who->file->is_stream;
 	bool hangs = is_stream && unread_ms >= who->interval_ms;
@@ -197,7 +198,7 @@ struct findings {
 static bool needs_age(const struct coord_group *g, struct be_partition *p,
 		      const struct coord_mark *m)
 {
-	int64_t before_ms = watch_now_ms(g->c) - watch_interval_ms(g);
+	int64_t before_ms = host_round_ms(g->c->host) - watch_interval_ms(g);
 	const struct coord_watch *w = g->watch;
 
 	return w->lag > LAG_RECORDS_MAX || m->waits_ms <= before_ms ||
@@ -215,7 +216,7 @@ static void examine(struct coord_group *g, struct be_partition *p, struct findin
 			coord_backlog_add(g, p, 0, -1, &f->backlog);
 		return;
 	}
-	if (m->is_abandoned && watch_now_ms(g->c) - m->waits_ms >= watch_interval_ms(g))
+	if (m->is_abandoned && host_round_ms(g->c->host) - m->waits_ms >= watch_interval_ms(g))
 		coord_add_problem(
 			g, HEALTH_GROUP_STUCK, p->topic, m->waits_ms,
 			"%s stopped making progress and has left, and no member reads the "

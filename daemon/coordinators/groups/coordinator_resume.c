@@ -26,11 +26,6 @@ struct awaited {
 	int64_t due_ms;	 /* INT64_MAX until the node has answered */
 };
 
-static int64_t mono_ms(const struct coordinator *c)
-{
-	return c->host->mono_us / 1000;
-}
-
 static uint64_t next_token(struct coordinator *c)
 {
 	c->last_token = MAX(c->last_token + 1, (uint64_t)c->host->now_ms << TOKEN_TIME_SHIFT);
@@ -63,7 +58,7 @@ void coord_prepare_join(struct coordinator *c, const struct be_member *m, struct
 	/* The consumer has restarted, or the response to its first join was lost. */
 	if (j->member_id && group_member_find(m->g->core, j->member_id, &v) && v.ticket &&
 	    !v.instance) {
-		group_leave(m->g->core, mono_ms(c), v.slot);
+		group_leave(m->g->core, host_round_ms(c->host), v.slot);
 		coord_touch(c, m->g);
 	}
 }
@@ -76,12 +71,13 @@ static void await(struct coordinator *c, struct coord_group *g, uint32_t slot)
 {
 	struct awaited a = { .slot = slot,
 			     .ticket = next_token(c),
-			     .seen_ms = mono_ms(c),
-			     .due_ms =
-				     c->host->cluster ? INT64_MAX : mono_ms(c) + SOCKET_GRACE_MS };
+			     .seen_ms = host_round_ms(c->host),
+			     .due_ms = c->host->cluster
+					       ? INT64_MAX
+					       : host_round_ms(c->host) + SOCKET_GRACE_MS };
 
 	memcpy(a.group_id, g->be.id, sizeof(a.group_id));
-	group_await(g->core, mono_ms(c), slot, a.ticket);
+	group_await(g->core, host_round_ms(c->host), slot, a.ticket);
 	buf_put(&c->awaited, &a, sizeof(a));
 	/* If out of memory, the member's session timeout ends the wait. */
 	c->awaited.err = 0;
@@ -135,7 +131,7 @@ static void give_up(struct coordinator *c, struct coord_group *g, const struct g
 {
 	LOG_AT(LOG_INFO, g->be.name, 0, "member %s on node %u has not returned", v->id,
 	       v->mount.node);
-	group_leave(g->core, mono_ms(c), v->slot);
+	group_leave(g->core, host_round_ms(c->host), v->slot);
 	coord_touch(c, g);
 }
 
@@ -148,10 +144,11 @@ static bool call_member(struct coordinator *c, struct awaited *a, struct buf *se
 	if (!g)
 		return false;
 	if (!c->host->cluster || !c->host->fs || coord_call_mount(c, g, v.mount.node, sent))
-		a->seen_ms = mono_ms(c);
+		a->seen_ms = host_round_ms(c->host);
 	else
 		a->due_ms = INT64_MAX;
-	if (mono_ms(c) < MIN(a->due_ms, a->seen_ms + c->host->options->config.session_timeout_ms))
+	if (host_round_ms(c->host) <
+	    MIN(a->due_ms, a->seen_ms + c->host->options->config.session_timeout_ms))
 		return true;
 	give_up(c, g, &v);
 	return false;
@@ -169,7 +166,7 @@ static void call_members(struct timer *t)
 		if (call_member(c, &all[i], &sent))
 			all[cnt++] = all[i];
 	c->awaited.len = cnt * sizeof(*all);
-	timer_arm(&c->host->timers, t, cnt ? mono_ms(c) + ROLL_CALL_MS : INT64_MAX);
+	timer_arm(&c->host->timers, t, cnt ? host_round_ms(c->host) + ROLL_CALL_MS : INT64_MAX);
 	buf_fini(&sent);
 }
 
@@ -185,7 +182,8 @@ void be_members_reclaimed(struct host *host, uint32_t node, uint32_t shard)
 		if (!g || v.mount.node != node || g->be.hash % c->shard_cnt != shard)
 			continue;
 		if (v.mount.is_socket)
-			all[i].due_ms = MIN(all[i].due_ms, mono_ms(c) + SOCKET_GRACE_MS);
+			all[i].due_ms =
+				MIN(all[i].due_ms, host_round_ms(c->host) + SOCKET_GRACE_MS);
 		else
 			give_up(c, g, &v);
 	}
@@ -213,7 +211,7 @@ void be_member_close(struct host *host, struct be_member *m, enum be_close how)
 	    (how == BE_CLOSE_SESSION || (how == BE_CLOSE_RESTART && v.mount.is_socket)))
 		await(c, g, m->slot);
 	else
-		group_leave(g->core, mono_ms(c), m->slot);
+		group_leave(g->core, host_round_ms(c->host), m->slot);
 	if (m->slot != GROUP_NONE)
 		coord_touch(c, g);
 	member_free(m);
@@ -226,7 +224,7 @@ void be_member_quit(struct host *host, struct be_member *m)
 
 	if (m->slot == GROUP_NONE || !m->claim.token)
 		return;
-	group_leave(m->g->core, mono_ms(c), m->slot);
+	group_leave(m->g->core, host_round_ms(c->host), m->slot);
 	fence(m, "the broker is shutting down");
 	if (coord_settle(c, m->g))
 		coord_touch(c, m->g);
@@ -269,7 +267,7 @@ static int describe(struct be_member *m, const char *id, const char *topic,
 
 static int attach(struct coordinator *c, struct be_member *m)
 {
-	int r = group_return(m->g->core, mono_ms(c), m->id, m, &m->slot);
+	int r = group_return(m->g->core, host_round_ms(c->host), m->id, m, &m->slot);
 
 	if (r)
 		return r;
@@ -372,7 +370,7 @@ static int take_claim(struct coordinator *c, struct be_member *m)
 	/* The mount's previous session has yet to close the file. */
 	if (v.owner) {
 		fence(v.owner, "the member's file was reopened");
-		group_await(m->g->core, mono_ms(c), v.slot, next_token(c));
+		group_await(m->g->core, host_round_ms(c->host), v.slot, next_token(c));
 	}
 	r = attach(c, m);
 	if (r)

@@ -22,7 +22,7 @@
 
 /* ---- Marks ---- */
 
-struct coord_watch *coord_watch_of(struct coord_group *g)
+static struct coord_watch *coord_watch_of(struct coord_group *g)
 {
 	if (!g->watch)
 		g->watch = calloc(1, sizeof(*g->watch));
@@ -188,7 +188,7 @@ static void update_members(struct coord_group *g, const struct coord_who *all, s
 		has_joined |= !known;
 		buf_put(&members, known ?: &seen, sizeof(seen));
 	}
-	count_failures(w, watch_now_ms(g->c), watch_interval_ms(g));
+	count_failures(w, host_round_ms(g->c->host), watch_interval_ms(g));
 	w->has_joined |= has_joined;
 	if (cnt)
 		qsort(members.data, cnt, sizeof(*old), order_u64);
@@ -209,7 +209,7 @@ static void assign(struct coord_group *g, const struct coord_who *who, struct be
 {
 	m->owner = hash_of(who);
 	m->is_abandoned = false;
-	m->waits_ms = watch_now_ms(g->c);
+	m->waits_ms = host_round_ms(g->c->host);
 	m->is_kafkas = who->kafka;
 	m->joined_end = m->next < 0 || p->is_elsewhere ? -1 : m->end;
 	if (!m->is_kafkas || !lacks_offset(g, p))
@@ -277,7 +277,7 @@ static void sample_part(struct coord_group *g, struct be_partition *p, bool is_b
 	/* If retention has moved the next offset, the group has made no progress. */
 	has_moved = m->next >= 0 && next != m->next && o && o->offset == next;
 	if (has_moved || !m->lag)
-		m->waits_ms = watch_now_ms(g->c);
+		m->waits_ms = host_round_ms(g->c->host);
 	if (!is_guessed && (next != m->next || !lag)) {
 		m->fail_cnt = 0;
 		m->is_abandoned &= lag && !has_moved;
@@ -285,7 +285,7 @@ static void sample_part(struct coord_group *g, struct be_partition *p, bool is_b
 	}
 	owner = has_moved ? find_seen(&g->watch->members, m->owner) : NULL;
 	if (owner)
-		owner->moved_ms = watch_now_ms(g->c);
+		owner->moved_ms = host_round_ms(g->c->host);
 	m->next = next;
 	m->lag = lag;
 	g->watch->lag += lag;
@@ -356,7 +356,7 @@ static void check(struct coord_group *g, bool is_periodic)
 	struct coord_watch *w = g->watch;
 	struct parts *parts = g->c->host->parts;
 	bool may_block = part_may_block(parts, false);
-	int64_t now_ms = watch_now_ms(g->c);
+	int64_t now_ms = host_round_ms(g->c->host);
 	bool refreshes = is_periodic && now_ms - w->refreshed_ms >= watch_interval_ms(g) / 4;
 
 	if (is_periodic)
@@ -393,7 +393,7 @@ static bool is_due(const struct coord_group *g, int64_t now_ms)
 static void on_tick(struct timer *t)
 {
 	struct coordinator *c = CONTAINER_OF(t, struct coordinator, watch_timer);
-	int64_t now_ms = watch_now_ms(c);
+	int64_t now_ms = host_round_ms(c->host);
 	uint32_t part_cnt = 0;
 
 	for (; c->watch_idx < c->group_cnt && part_cnt < SLICE_PARTS; c->watch_idx++) {
@@ -413,5 +413,5 @@ static void on_tick(struct timer *t)
 void coord_watch_start(struct coordinator *c)
 {
 	c->watch_timer.fire = on_tick;
-	timer_arm(&c->host->timers, &c->watch_timer, watch_now_ms(c) + TICK_MS);
+	timer_arm(&c->host->timers, &c->watch_timer, host_round_ms(c->host) + TICK_MS);
 }

@@ -138,11 +138,6 @@ struct coord_watch {
 	int64_t risk_ms; /* when it had that value, or 0 */
 };
 
-static inline int64_t watch_now_ms(const struct coordinator *c)
-{
-	return c->host->mono_us / 1000;
-}
-
 static inline int64_t watch_interval_ms(const struct coord_group *g)
 {
 	return group_settings(g->core)->max_poll_interval_ms;
@@ -156,7 +151,6 @@ static inline bool watch_skips(const struct be_partition *p)
 
 void coord_watch_start(struct coordinator *c);
 /* These two return NULL if out of memory. A mark is valid until the next call of either. */
-struct coord_watch *coord_watch_of(struct coord_group *g);
 struct coord_mark *coord_mark_of(struct coord_group *g, const struct be_partition *p);
 /* Returns NULL if the last sample did not have the member. */
 struct coord_seen *coord_seen_of(const struct coord_watch *w, const struct coord_who *who);

@@ -241,7 +241,7 @@ void coord_put_who(const struct coord_group *g, const struct coord_who *who, str
 	put_known("last_read", who->read_ms, out);
 	if (who->kafka)
 		put_known("last_heartbeat",
-			  c->host->now_ms - (watch_now_ms(c) - who->kafka->seen_ms), out);
+			  c->host->now_ms - (host_round_ms(c->host) - who->kafka->seen_ms), out);
 	coord_list_parts(g, who, &parts);
 	put_known("last_commit",
 		  g->queue && who->file ? who->file->accepted_ms : last_commit_ms(g, &parts), out);

@@ -25,8 +25,9 @@ static int compare(const struct producer *p, const uint8_t topic_id[16], const c
 	return r ? r : strcmp(p->name, name);
 }
 
-uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],
-			    const char *name)
+/* The index of the first producer that does not sort before this topic and name. */
+static uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],
+				   const char *name)
 {
 	return ARRAY_SEARCH(i, 0, all->cnt, compare(all->v[i], topic_id, name) < 0);
 }
@@ -91,7 +92,6 @@ struct producer *producers_add(struct producers *all, struct be_topic *t, const 
 	list_init(&p->unsure);
 	list_init(&p->by_part);
 	list_put(producers_near(all, p->be.part), &p->by_part);
-	buf_init(&p->tail);
 	ARRAY_OPEN_GAP(all->v, all->cnt, at);
 	all->v[at] = p;
 	producers_charge(p);

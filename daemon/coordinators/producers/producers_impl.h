@@ -168,9 +168,6 @@ MUST_CHECK int producers_write_marker(struct producers *all);
 /* producers_tick() and producers_keep() for one shard. */
 void producers_maintain(struct producers *all, int64_t mono_ms);
 void producers_persist(struct producers *all);
-/* The index of the first producer that does not sort before this topic and name. */
-uint32_t producers_position(const struct producers *all, const uint8_t topic_id[16],
-			    const char *name);
 /* Returns NULL if there is no such producer. */
 struct producer *producers_find(const struct producers *all, const struct be_topic *t,
 				const char *name);

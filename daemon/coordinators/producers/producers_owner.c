@@ -58,7 +58,6 @@ struct producer_step *producers_step_new(struct producers *all, struct producer 
 	s->epoch = part ? part_leader_epoch(part) : -1;
 	s->pending = 1;
 	part_cursor_init(&s->cursor, CURSOR_PASSES_DAMAGE, on_scan_due);
-	buf_init(&s->waiting);
 	list_init(&s->link);
 	list_put(&all->steps, &s->link);
 	if (p) {

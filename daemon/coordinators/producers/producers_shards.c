@@ -325,8 +325,6 @@ int producers_open(struct host *host, struct producer_shards **ret, char *senten
 		return -ENOMEM;
 	*shards = (struct producer_shards){ .host = host, .v = &shards->first, .cnt = 1 };
 	commit_engine_init(&shards->engine, host->parts, &host->timers);
-	buf_init(&shards->scratch);
-	buf_init(&shards->waiting);
 	shard_init(&shards->first, shards, &first_ops, 0);
 	r = spread(shards);
 	for (uint32_t i = 0; !r && i < shards->cnt; i++)

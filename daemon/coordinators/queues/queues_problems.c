@@ -46,7 +46,7 @@ static void describe_holder(const struct coord_queue *q, const struct queue_entr
 void queue_on_worker_closed(const struct be_worker *w)
 {
 	struct coord_crashes *crashes = &w->queue->crashes;
-	int64_t now_ms = watch_now_ms(w->queue->c);
+	int64_t now_ms = host_round_ms(w->queue->c->host);
 
 	/* A worker can come and go between two checks. */
 	if (w->queue->g->watch)
@@ -68,7 +68,7 @@ static void check_crashes(struct coord_queue *q, const struct totals *all)
 	const struct coord_crashes *crashes = &q->crashes;
 
 	if (crashes->cnt >= CRASH_LOOP_CNT && all->remaining &&
-	    watch_now_ms(q->c) - crashes->last_ms <= watch_interval_ms(q->g))
+	    host_round_ms(q->c->host) - crashes->last_ms <= watch_interval_ms(q->g))
 		coord_add_problem(q->g, HEALTH_GROUP_CRASH_LOOP, NULL, crashes->first_ms,
 				  "%u workers in a row have left without finishing a job, most "
 				  "recently %s",
@@ -96,7 +96,7 @@ static void report_hung(struct coord_queue *q, const struct queue_entry *e)
 	coord_add_problem(q->g, HEALTH_QUEUE_JOB_HUNG, p->topic, e->renewed_ms,
 			  "%s has held the job topics/%s/%u@%lld for %s with lease=%016llx", holder,
 			  p->topic->name, p->number, (long long)e->off,
-			  health_age(watch_now_ms(q->c) - e->leased_ms).text,
+			  health_age(host_round_ms(q->c->host) - e->leased_ms).text,
 			  (unsigned long long)e->lease.token);
 }
 
@@ -105,7 +105,7 @@ static void report_poison(struct coord_queue *q, const struct queue_entry *e)
 {
 	const struct be_partition *p = qpart_of_entry(e)->p;
 
-	q->poison_ms = q->poison_ms ?: watch_now_ms(q->c);
+	q->poison_ms = q->poison_ms ?: host_round_ms(q->c->host);
 	coord_add_problem(q->g, HEALTH_QUEUE_POISON_JOB, p->topic, q->poison_ms,
 			  "the job topics/%s/%u@%lld has failed %u times", p->topic->name,
 			  p->number, (long long)e->off, e->deliveries - (e->state == QUEUE_LEASED));
@@ -124,7 +124,7 @@ static void check_retention(struct coord_part *part, const struct queue_stats *s
 	if (stats->remaining && t->retention_ms >= 0 && age_ms > t->retention_ms &&
 	    coord_may_retain(q->g, t))
 		coord_add_problem(q->g, HEALTH_QUEUE_HOLDS_RETENTION, t,
-				  watch_now_ms(q->c) - (age_ms - t->retention_ms),
+				  host_round_ms(q->c->host) - (age_ms - t->retention_ms),
 				  "retention keeps topics/%s/%u from offset %lld on, because that "
 				  "job is unfinished",
 				  t->name, part->p->number, (long long)part->q.start);
@@ -141,7 +141,7 @@ static void check_protection(struct coord_feed *f, bool has_jobs)
 		f->unprotected_ms = 0;
 		return;
 	}
-	f->unprotected_ms = f->unprotected_ms ?: watch_now_ms(q->c);
+	f->unprotected_ms = f->unprotected_ms ?: host_round_ms(q->c->host);
 	coord_add_problem(q->g, HEALTH_QUEUE_UNPROTECTED, t, f->unprotected_ms,
 			  "the default retention will delete unfinished jobs of topics/%s, because "
 			  "the queue's owner (uid %u) may not write to that topic",
@@ -151,7 +151,7 @@ static void check_protection(struct coord_feed *f, bool has_jobs)
 static void check_part(struct coord_part *part, struct totals *all)
 {
 	struct coord_queue *q = part->feed->queue;
-	int64_t now_ms = watch_now_ms(q->c), interval_ms = watch_interval_ms(q->g);
+	int64_t now_ms = host_round_ms(q->c->host), interval_ms = watch_interval_ms(q->g);
 	const struct queue_entry *hung, *poison;
 	struct queue_stats stats;
 
@@ -183,7 +183,7 @@ static void check_part(struct coord_part *part, struct totals *all)
 static void check_loss(struct coord_feed *f, int64_t lost_cnt)
 {
 	struct coord_queue *q = f->queue;
-	int64_t now_ms = watch_now_ms(q->c);
+	int64_t now_ms = host_round_ms(q->c->host);
 
 	if (lost_cnt > f->lost_cnt)
 		f->lost_ms = now_ms;
@@ -201,7 +201,7 @@ static void check_loss(struct coord_feed *f, int64_t lost_cnt)
 static void check_idle(struct coord_feed *f, bool is_idle)
 {
 	struct coord_queue *q = f->queue;
-	int64_t now_ms = watch_now_ms(q->c);
+	int64_t now_ms = host_round_ms(q->c->host);
 	char text[WHO_LEN];
 
 	f->idle_ms = !is_idle ? 0 : f->idle_ms ?: now_ms;

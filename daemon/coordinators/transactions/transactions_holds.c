@@ -27,11 +27,6 @@ struct txn_abort {
 	struct hold_message m;
 };
 
-static int64_t now_of(const struct transactions *all)
-{
-	return all->host->mono_us / 1000;
-}
-
 /* ---- Holds ---- */
 
 static struct txn_hold *hold_new(struct transactions *all, const uint8_t group_id[16])
@@ -41,7 +36,7 @@ static struct txn_hold *hold_new(struct transactions *all, const uint8_t group_i
 	if (!h)
 		return NULL;
 	memcpy(h->group_id, group_id, 16);
-	h->since_ms = now_of(all);
+	h->since_ms = host_round_ms(all->host);
 	list_init(&h->of_owner);
 	list_put(&all->holds, &h->link);
 	return h;
@@ -158,7 +153,8 @@ static void send_request(struct transactions *all, struct txn_hold *h)
 	memcpy(m.group_id, h->group_id, 16);
 	if (h->state == TXN_HOLD_ASKING && hold_message_decode(h->request.data, h->request.len, &m))
 		ASSERT(!"the request was encoded here");
-	h->due_ms = now_of(all) + backoff_nth_ms(h->send_cnt++, RESEND_MIN_MS, RESEND_MAX_MS);
+	h->due_ms = host_round_ms(all->host) +
+		    backoff_nth_ms(h->send_cnt++, RESEND_MIN_MS, RESEND_MAX_MS);
 	hold_message_send(all->host, h->node, &m);
 }
 
@@ -168,7 +164,7 @@ static void advance(struct transactions *all, struct txn_hold *h)
 	const struct be_group *g;
 	uint32_t node;
 
-	if (!h->is_recorded && now_of(all) - h->since_ms >= timeout_ms) {
+	if (!h->is_recorded && host_round_ms(all->host) - h->since_ms >= timeout_ms) {
 		end_hold(
 			all, h, -EHOSTUNREACH,
 			word_of("the group coordinator did not respond within request.timeout.ms"));
@@ -187,9 +183,9 @@ static void advance(struct transactions *all, struct txn_hold *h)
 		h->due_ms = 0;
 		h->send_cnt = 0;
 	}
-	if (node && now_of(all) >= h->due_ms)
+	if (node && host_round_ms(all->host) >= h->due_ms)
 		send_request(all, h);
-	timers_wake_at(&all->host->timers, now_of(all) + POLL_MS);
+	timers_wake_at(&all->host->timers, host_round_ms(all->host) + POLL_MS);
 }
 
 /* ---- Messages ---- */

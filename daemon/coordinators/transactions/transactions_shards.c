@@ -46,8 +46,6 @@ static struct transactions *txn_new(struct txn_shards *shards, uint32_t shard)
 	list_init(&all->holds);
 	list_init(&all->aborts);
 	txn_stages_init(&all->stages);
-	buf_init(&all->waiting);
-	buf_init(&all->scratch);
 	all->is_away = true;
 	return all;
 }

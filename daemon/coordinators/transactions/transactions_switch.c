@@ -264,14 +264,9 @@ static bool is_drained(const struct transactions *all)
 
 /* ---- The steps ---- */
 
-static int64_t now_of(const struct txn_shards *shards)
-{
-	return shards->host->mono_us / 1000;
-}
-
 static void propose(struct txn_shards *shards, struct metadata_cmd *cmd)
 {
-	shards->change.due_ms = now_of(shards) + PROPOSE_MS;
+	shards->change.due_ms = host_round_ms(shards->host) + PROPOSE_MS;
 	/* The proposal is repeated until the metadata shows its effect. */
 	(void)!host_propose(shards->host, cmd, NULL, NULL);
 }
@@ -310,7 +305,7 @@ static void prepare(struct txn_shards *shards, const struct be_topic *t)
 	} else if (grow_data_topic(shards, t->part_cnt) && is_drained(shards->v[0])) {
 		LOG_AT(LOG_INFO, "groups", 0, "spreading the coordinators over the brokers");
 		sw->step = SWITCH_PAUSED;
-		sw->since_ms = now_of(shards);
+		sw->since_ms = host_round_ms(shards->host);
 		sw->term = coordinator_pause(shards->host->groups);
 	}
 }
@@ -342,7 +337,7 @@ static void postpone(struct txn_shards *shards, int err)
 {
 	PRE(shards->change.step != SWITCH_PROPOSED);
 	LOG_AT(LOG_WARN, "groups", err, "cannot spread the coordinators yet; retrying");
-	shards->change = (struct txn_switch){ .due_ms = now_of(shards) + RETRY_MS };
+	shards->change = (struct txn_switch){ .due_ms = host_round_ms(shards->host) + RETRY_MS };
 	coordinator_resume(shards->host->groups);
 }
 
@@ -354,7 +349,7 @@ static void advance(struct txn_shards *shards, const struct be_topic *t)
 	int r;
 
 	if (sw->step != SWITCH_PROPOSED && !is_settled(t)) {
-		if (now_of(shards) - sw->since_ms >= o->config.request_timeout_ms / 2)
+		if (host_round_ms(shards->host) - sw->since_ms >= o->config.request_timeout_ms / 2)
 			postpone(shards, -ETIMEDOUT);
 	} else if (sw->step == SWITCH_PAUSED) {
 		sw->step = SWITCH_COPIED;
@@ -378,9 +373,10 @@ void txn_switch_step(struct txn_shards *shards)
 
 	if (sw->step != SWITCH_NONE)
 		timers_wake_at(&shards->host->timers, sw->due_ms);
-	if (now_of(shards) < sw->due_ms || (sw->step == SWITCH_NONE && shards->v[0]->is_away))
+	if (host_round_ms(shards->host) < sw->due_ms ||
+	    (sw->step == SWITCH_NONE && shards->v[0]->is_away))
 		return;
-	sw->due_ms = now_of(shards) + POLL_MS;
+	sw->due_ms = host_round_ms(shards->host) + POLL_MS;
 	t = host_topic_find(shards->host, OFFSETS_TOPIC);
 	if (!has_same_term(sw, t) || metadata_is_spread(metalog_state(shards->host->meta)))
 		sw->step = SWITCH_NONE;

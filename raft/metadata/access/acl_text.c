@@ -4,6 +4,7 @@
  */
 #include "raft/metadata/access/acls.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <strings.h>
@@ -20,19 +21,14 @@ struct field {
 	size_t suspect_cnt; /* of SUSPECTS and a leading ".*" without a backslash */
 };
 
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t';
-}
-
 static void take_field(struct word *line, struct field *ret)
 {
 	const char *at = line->text, *end = at + line->len;
 
 	*ret = (struct field){ 0 };
-	while (at < end && is_space(*at))
+	while (at < end && isblank((unsigned char)*at))
 		at++;
-	for (; at < end && !is_space(*at); at++) {
+	for (; at < end && !isblank((unsigned char)*at); at++) {
 		ret->ends_in_star = *at == '*';
 		ret->suspect_cnt += strchr(SUSPECTS, *at) != NULL;
 		ret->suspect_cnt += !ret->len && at + 1 < end && !memcmp(at, ".*", 2);
