@@ -12,7 +12,6 @@
 #include "store/sequences_log.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* A retry that is in none of its sender's recent ranges is searched for in the log, up to this many

@@ -8,7 +8,6 @@
 #include "lib/base/fund.h"
 #include "lib/base/time/backoff.h"
 #include "replication/part_flush_impl.h"
-#include "store/copy.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -2,7 +2,6 @@
 #include "replication/part_replica.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 bool part_keeps_compressed(const struct be_partition *p, unsigned codec)
 {

@@ -1,8 +1,6 @@
 /* Decodes remote batches; see part_remote_batch.h. */
 #include "replication/part_remote_batch.h"
 
-#include "lib/base/limits.h"
-
 #include <errno.h>
 #include <stdlib.h>
 

@@ -23,7 +23,6 @@
 #include "store/repair_schedule.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 /* A replica that has not responded after this long is busy or down. */
 #define RETRY_MS 1000

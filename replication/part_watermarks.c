@@ -17,7 +17,6 @@
 #include "lib/base/log.h"
 #include "lib/base/sort.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #define WATERMARKS_MAGIC 0x4d574654U

@@ -2,8 +2,6 @@
 
 #include "lib/record/json_time.h"
 
-#include <stdio.h>
-
 int produce_check_keyless(const struct be_topic *t, struct be_why *why)
 {
 	if (!t->wants_keys)

@@ -2,12 +2,8 @@
 #include "daemon/access/user_draft.h"
 #include "daemon/access/user_text.h"
 #include "lib/net/digest.h"
-#include "raft/metadata/access/acls.h"
-#include "raft/metadata/access/quotas.h"
-#include "raft/metadata/access/removed.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 /* Deriving the keys of one password occupies the broker's thread for several milliseconds. */
 #define PASSWORDS_MAX 16U

@@ -5,7 +5,6 @@
 #include "lib/base/word_parse.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <strings.h>
 
 #define CREDENTIAL_FORM "password, SCRAM-SHA-256, SCRAM-SHA-512, token or token.LABEL"

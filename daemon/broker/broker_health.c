@@ -18,7 +18,6 @@
 #include "daemon/report/certificates.h"
 #include "daemon/report/gateway_reports.h"
 #include "daemon/tiering/tiering.h"
-#include "fusefs/session.h"
 #include "raft/metadata/access/scope.h"
 #include "raft/metadata/access/users.h"
 

@@ -3,7 +3,6 @@
  */
 #include "daemon/broker/broker.h"
 #include "daemon/broker/broker_health.h"
-#include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/groups/hold_message.h"

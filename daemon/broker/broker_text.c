@@ -9,7 +9,6 @@
 #include "daemon/config/version.h"
 #include "daemon/registry/schemas.h"
 #include "daemon/tiering/tiering.h"
-#include "fusefs/fs.h"
 #include "lib/record/json_text.h"
 #include "replication/part_replica.h"
 

@@ -12,10 +12,8 @@
 
 #include "lib/base/clock.h"
 #include "lib/base/fund.h"
-#include "lib/base/name.h"
 #include "replication/part_keys.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -10,7 +10,6 @@
 #include "daemon/tiering/tiering.h"
 #include "fusefs/restart/relay.h"
 #include "lib/base/word_parse.h"
-#include "lib/net/net.h"
 
 #include "lib/base/log.h"
 #include "lib/base/name.h"

@@ -5,8 +5,6 @@
  */
 #include "daemon/broker/control.h"
 
-#include "fusefs/session.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

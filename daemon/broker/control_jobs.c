@@ -6,7 +6,6 @@
  */
 #include "daemon/broker/control.h"
 #include "daemon/cluster/cluster.h"
-#include "daemon/cluster/wire.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "lib/base/log.h"
 #include "lib/net/address.h"

@@ -6,7 +6,6 @@
 #include "daemon/tiering/tiering.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* A request that waits for its audit records. It has a reference to each topic. */

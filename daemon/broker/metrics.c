@@ -21,7 +21,6 @@
 #include "replication/part_cursor.h"
 #include "store/log/key_index.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 static void put_histogram(struct buf *out, const char *name, const char *help,

@@ -1,7 +1,6 @@
 #include "daemon/broker/shared_settings.h"
 
 #include "lib/base/time/backoff.h"
-#include "lib/net/net.h"
 
 #include <errno.h>
 #include <stdio.h>

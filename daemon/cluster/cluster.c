@@ -6,7 +6,6 @@
 #include "lib/base/log.h"
 #include "lib/base/producer_id.h"
 #include "lib/net/tcp.h"
-#include "store/copy.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,5 @@
 /* Determines what a broker's registration says about the records that it may have lost. */
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/part_replica.h"
 
 #include "lib/base/log.h"
 

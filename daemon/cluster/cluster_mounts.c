@@ -10,7 +10,6 @@
  */
 #include "daemon/cluster/cluster_impl.h"
 
-#include "daemon/coordinators/groups/coordinator.h"
 #include "fusefs/restart/relay.h"
 #include "lib/base/log.h"
 

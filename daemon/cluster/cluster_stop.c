@@ -18,7 +18,6 @@
 
 #include "daemon/cluster/cluster_impl.h"
 #include "lib/base/log.h"
-#include "raft/metadata/versions/table.h"
 
 #include <stdio.h>
 

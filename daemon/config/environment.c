@@ -4,7 +4,6 @@
 #include "programs/bridge/options.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 

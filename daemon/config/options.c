@@ -4,7 +4,6 @@
 #include "daemon/config/version.h"
 #include "lib/base/word_parse.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #define TOP_INTERVAL_MS 1000

@@ -6,7 +6,6 @@
 
 #include <endian.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* Every range of invalid timestamps is wider than this, so it cannot lie between two valid

@@ -5,7 +5,6 @@
  *
  * Both run again from the start if a partition lacks data. One pass requests all that is missing.
  */
-#include "daemon/kafka/connection.h"
 #include "daemon/kafka/handlers.h"
 
 #include "store/tier/extent.h"

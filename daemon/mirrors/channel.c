@@ -1,7 +1,6 @@
 #include "daemon/mirrors/mirrors_impl.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 /* Bounds the bytes that are being fetched, or are appended but not committed. */
 #define WINDOW_LEN ((int64_t)64 << 20)

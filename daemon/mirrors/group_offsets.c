@@ -4,7 +4,6 @@
 #include "lib/protocol/call.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 /* ---- The coordinator's side ---- */
 

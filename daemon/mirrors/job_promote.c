@@ -5,7 +5,6 @@
 #include "lib/base/sort.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- Becoming writable ---- */

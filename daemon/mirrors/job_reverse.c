@@ -2,7 +2,6 @@
 #include "daemon/mirrors/run.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 static int stage_check_peer(struct run *r)
 {

@@ -12,7 +12,6 @@
 #include "replication/part_cursor.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* The amount that one round compares. */

@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #define COMMAND_MAX 65536U
 /* Lets a command name the topic `all`. */

@@ -1,6 +1,5 @@
 #include "daemon/mirrors/link_request.h"
 
-#include "daemon/coordinators/groups/coordinator.h"
 #include "lib/protocol/error.h"
 
 #include <errno.h>

@@ -5,7 +5,6 @@
 #include "lib/protocol/call.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 /* ---- Unfinished commits ---- */
 

@@ -4,7 +4,6 @@
 #include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/transactions/transactions.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #define WAIT_MS 1000

@@ -7,7 +7,6 @@
  */
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/cluster_stop.h"
-#include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/producers/producers.h"
 #include "daemon/coordinators/queues/queues.h"
 #include "daemon/process/covered.h"
@@ -38,10 +37,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>

@@ -8,7 +8,6 @@
 #include "daemon/tiering/tiering_impl.h"
 
 #include "lib/base/hash.h"
-#include "replication/part_tier_log.h"
 
 /* The partitions that one turn looks at. */
 #define VISITS_MAX 4096U

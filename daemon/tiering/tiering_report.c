@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* A broker that no longer needs the store makes no request that could end an outage. */
 #define OUTAGE_MS 300000

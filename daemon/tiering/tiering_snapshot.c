@@ -20,7 +20,6 @@
 #include "daemon/tiering/tiering_offsets.h"
 #include "lib/base/clock.h"
 #include "lib/base/metrics.h"
-#include "raft/metadata/versions/table.h"
 #include "store/tier/signs.h"
 #include "store/tier/snapshot.h"
 

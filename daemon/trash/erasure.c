@@ -11,7 +11,6 @@
 #include "daemon/coordinators/producers/producer.h"
 #include "daemon/coordinators/producers/producers.h"
 #include "lib/base/name.h"
-#include "lib/net/net.h"
 #include "replication/part_cursor.h"
 #include "store/erase.h"
 

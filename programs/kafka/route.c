@@ -2,7 +2,6 @@
 
 #include "programs/client/tunnel.h"
 #include "programs/client/user.h"
-#include "programs/kafka/limits.h"
 
 #include <errno.h>
 #include <pthread.h>

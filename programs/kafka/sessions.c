@@ -4,7 +4,6 @@
 #include "lib/base/table.h"
 #include "lib/protocol/share_ticket.h"
 #include "lib/quota/tally.h"
-#include "programs/client/shares.h"
 #include "programs/kafka/limits.h"
 
 #include <errno.h>

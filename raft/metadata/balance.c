@@ -6,7 +6,6 @@
  */
 #include "raft/metadata/balance.h"
 
-#include "lib/base/name.h"
 #include "lib/base/sort.h"
 
 #include <errno.h>

@@ -2,7 +2,6 @@
 
 #include "lib/base/array.h"
 #include "lib/base/assert.h"
-#include "lib/base/fund.h"
 #include "lib/base/hash.h"
 
 #include <stdlib.h>

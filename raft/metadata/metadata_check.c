@@ -4,7 +4,6 @@
  */
 #include "lib/base/name.h"
 #include "raft/metadata/metadata_state.h"
-#include "raft/metadata/versions/table.h"
 
 #include <errno.h>
 

@@ -19,7 +19,6 @@
  */
 #include "lib/base/array.h"
 #include "lib/base/fund.h"
-#include "lib/base/name.h"
 #include "raft/metadata/metadata_state.h"
 
 #include <stdio.h>

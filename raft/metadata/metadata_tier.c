@@ -10,7 +10,6 @@
  *       16 id, u64 number of its last snapshot at the fork, u8 enum ancestor_objects
  */
 #include "lib/base/fund.h"
-#include "lib/base/name.h"
 #include "raft/metadata/metadata_state.h"
 
 #include <errno.h>

@@ -2,7 +2,6 @@
 #include "lib/base/fund.h"
 #include "lib/base/name.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 const char *const topic_cleanup_choices[] = { "delete", "compact", "compact,delete", "none", NULL };

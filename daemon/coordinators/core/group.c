@@ -3,8 +3,6 @@
 #include "lib/base/clock.h"
 #include "lib/base/fund.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- Life ---- */

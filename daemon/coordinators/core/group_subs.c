@@ -6,7 +6,6 @@
  */
 #include "daemon/coordinators/core/group_impl.h"
 #include "lib/base/array.h"
-#include "lib/base/fund.h"
 #include "lib/base/hash.h"
 #include "lib/base/sort.h"
 

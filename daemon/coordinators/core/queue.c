@@ -1,7 +1,6 @@
 #include "daemon/coordinators/core/queue_impl.h"
 
 #include "lib/base/clock.h"
-#include "lib/base/fund.h"
 #include "lib/base/time/backoff.h"
 
 #include <stdlib.h>

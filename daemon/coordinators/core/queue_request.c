@@ -1,8 +1,6 @@
 #include "daemon/coordinators/core/queue_request.h"
 #include "daemon/coordinators/core/request_words.h"
 
-#include "lib/base/name.h"
-
 #include <errno.h>
 #include <stdlib.h>
 

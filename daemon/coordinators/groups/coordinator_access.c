@@ -12,8 +12,6 @@
 #include "lib/base/identity.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 static int reject_internal(const struct be_topic *t, enum acl_op op, struct be_why *why)
 {

@@ -12,7 +12,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* The offsets in one batch. With the longest metadata, they have a quarter of the largest batch. */
 #define BATCH_OFFSETS_MAX 4096U

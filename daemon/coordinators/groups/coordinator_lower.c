@@ -9,7 +9,6 @@
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 /* The offset at which the log lost records. A later leader may have appended after it. */
 static int64_t end_of(struct coordinator *c, const struct group_offset *o, struct be_partition *p,

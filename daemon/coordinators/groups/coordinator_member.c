@@ -4,7 +4,6 @@
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
 #include "daemon/core/callers/caller.h"
-#include "raft/metadata/versions/table.h"
 
 #include <errno.h>
 #include <stdio.h>

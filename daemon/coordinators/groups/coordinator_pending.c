@@ -15,8 +15,6 @@
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 /* In the length of an entry's metadata. */
 #define HAS_KAFKA_FIELDS 0x80000000U

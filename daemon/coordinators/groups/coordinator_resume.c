@@ -10,7 +10,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* A broker cannot answer for the clients of its socket. They get this long after its answer. */
 #define SOCKET_GRACE_MS 3000

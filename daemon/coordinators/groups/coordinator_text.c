@@ -6,7 +6,6 @@
 #include "lib/record/json_text.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* `state` lists only the oldest leases of each member. */

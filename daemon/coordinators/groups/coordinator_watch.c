@@ -7,7 +7,6 @@
 #include "lib/base/array.h"
 #include "lib/base/sort.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #define TICK_MS 1000

@@ -1,6 +1,5 @@
 #include "daemon/coordinators/groups/hold_message.h"
 
-#include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/core/forwarded.h"
 
 #include <errno.h>

@@ -7,7 +7,6 @@
 #include "lib/base/producer_id.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* A scan of the table visits this many producers at a time, and then pauses. */

@@ -11,7 +11,6 @@
 #include "lib/base/log.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 bool producers_is_outdated(const struct producer *p)
 {

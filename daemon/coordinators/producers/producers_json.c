@@ -21,7 +21,6 @@
 #include "replication/part_receipts.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #define SHARE_LEN 12U

@@ -16,7 +16,6 @@
  */
 #include "daemon/coordinators/producers/producers_impl.h"
 
-#include "lib/base/hash.h"
 #include "lib/base/log.h"
 
 #include <errno.h>

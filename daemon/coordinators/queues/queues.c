@@ -6,7 +6,6 @@
 #include "lib/base/fund.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- The life of a queue ---- */

@@ -4,7 +4,6 @@
 #include "daemon/coordinators/queues/queues_impl.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 /* The most offsets of a queue that one call examines. */
 #define RUN_LEN_MAX 4096

@@ -5,7 +5,6 @@
 #include "daemon/coordinators/queues/queues_impl.h"
 
 #include "lib/base/assert.h"
-#include "raft/metadata/versions/table.h"
 
 #include <errno.h>
 #include <stdlib.h>

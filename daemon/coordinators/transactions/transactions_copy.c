@@ -11,7 +11,6 @@
 #include "daemon/coordinators/transactions/transactions_stage.h"
 
 #include "lib/base/log.h"
-#include "lib/base/name.h"
 #include "lib/base/sequence.h"
 
 #include <errno.h>

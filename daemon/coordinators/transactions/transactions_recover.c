@@ -9,7 +9,6 @@
 #include "daemon/coordinators/transactions/transactions_stage.h"
 
 #include "lib/base/log.h"
-#include "lib/base/name.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -8,7 +8,6 @@
 #include "daemon/core/callers/labels.h"
 
 #include "daemon/core/callers/caller.h"
-#include "lib/base/buf.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,7 +3,6 @@
 #include "daemon/access/access_file.h"
 #include "daemon/kafka/gateways.h"
 #include "lib/base/array.h"
-#include "lib/base/name.h"
 
 #include <errno.h>
 #include <stdarg.h>

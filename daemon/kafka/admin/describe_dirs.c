@@ -4,7 +4,6 @@
  * alone (gateways.h) appears to host every partition, so it also reports the sizes of those on
  * other brokers.
  */
-#include "daemon/kafka/admin/admin_job.h"
 #include "daemon/kafka/gateways.h"
 #include "daemon/kafka/handlers.h"
 #include "replication/part_inspect.h"

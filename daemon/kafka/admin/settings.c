@@ -1,6 +1,5 @@
 #include "daemon/kafka/admin/settings.h"
 
-#include "lib/base/name.h"
 #include "lib/base/word_parse.h"
 
 #include <errno.h>

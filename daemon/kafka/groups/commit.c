@@ -6,7 +6,6 @@
  */
 #include "daemon/kafka/groups/group_job.h"
 
-#include "daemon/coordinators/core/request.h"
 #include "lib/protocol/offset_list.h"
 
 #include <errno.h>

@@ -3,7 +3,6 @@
 
 #include "lib/protocol/offset_list.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 struct fetch {

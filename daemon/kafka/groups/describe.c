@@ -6,7 +6,6 @@
 #include "lib/base/sort.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 /* Kafka's ACL operations, as bits. */
 #define OPERATION_READ (1 << 3)

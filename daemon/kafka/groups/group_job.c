@@ -2,7 +2,6 @@
 
 #include "daemon/kafka/gateways.h"
 #include "daemon/kafka/share/share_items.h"
-#include "raft/metadata/versions/table.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -13,7 +13,6 @@
 
 #include "daemon/coordinators/core/queue_request.h"
 #include "daemon/kafka/connection.h"
-#include "daemon/kafka/front.h"
 #include "lib/protocol/share_ticket.h"
 #include "lib/protocol/text_file.h"
 

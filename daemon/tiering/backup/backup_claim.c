@@ -3,7 +3,6 @@
 #include "daemon/tiering/backup/backup.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 int backup_is_swept(struct backup *b, const uint8_t id[16], uint64_t number)
 {

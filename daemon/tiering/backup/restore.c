@@ -14,7 +14,6 @@
 #include "raft/metalog/metalog_impl.h"
 
 #include "lib/base/log.h"
-#include "lib/base/name.h"
 #include "lib/io/disk.h"
 #include "programs/bucket/client/client.h"
 #include "store/copy.h"

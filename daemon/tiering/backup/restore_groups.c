@@ -12,7 +12,6 @@
 #include "daemon/coordinators/core/queue_record.h"
 #include "lib/base/name.h"
 #include "lib/base/sort.h"
-#include "raft/metadata/versions/table.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,8 +1,6 @@
 /* Writes the logs of a restored directory. */
 #include "daemon/tiering/backup/restore.h"
 
-#include "store/copy.h"
-
 #include <errno.h>
 
 int restore_fail_disk(const struct restore *r, int err)

@@ -5,7 +5,6 @@
 #include "raft/metadata/access/acls.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdio.h>
 #include <strings.h>
 

@@ -8,7 +8,6 @@
 #include "daemon/coordinators/core/kafka/roster_impl.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 #define RECORD_VERSION 1
 /* The host of every file reader in the core. A Kafka client has an address there, or nothing. */
