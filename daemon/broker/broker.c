@@ -605,7 +605,7 @@ int broker_take_up(struct broker *b, char *sentence)
 	bool is_same = goes_on(b);
 	/* A failover is like a crash: the previous coordinator's last writes may be lost. */
 	bool is_clean = !b->host.cluster && (b->host.report.clean || is_same);
-	int r = b->host.parts->is_rejoining ? 0 : broker_sweep(b);
+	int r = b->host.parts->is_rejoining ? 0 : broker_sweep(&b->host);
 
 	b->host.has_kept_files = !b->host.cluster && relay && relay->device >= 0;
 	b->host.group_serials = relay ? &relay->m->groups : NULL;

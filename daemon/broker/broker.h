@@ -132,7 +132,7 @@ void broker_tick(struct broker *b);
 
 /* See host_ops.note and host_ops.sweep. */
 void broker_note(struct broker *b, int err, uint32_t uid, const char *path, const char *sentence);
-MUST_CHECK int broker_sweep(struct broker *b);
+MUST_CHECK int broker_sweep(struct host *host);
 /* broker_topic_changes.c */
 /* be_topic_create() with a setting of its own, which may be NULL. */
 MUST_CHECK int broker_topic_create_with(struct broker *b, const char *name,
@@ -153,10 +153,10 @@ void key_guard_tick(struct broker *b);
 MUST_CHECK int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
 			      struct be_why *why);
 /* Like broker_propose(), but it only changes a metadata_copy(), and does so at once. */
-MUST_CHECK int broker_rehearse(struct broker *b, struct metadata *copy, struct metadata_cmd *cmd,
+MUST_CHECK int broker_rehearse(struct host *host, struct metadata *copy, struct metadata_cmd *cmd,
 			       struct be_why *why);
 /* Like broker_propose(), but only checks the command. */
-MUST_CHECK int broker_check(struct broker *b, struct metadata_cmd *cmd,
+MUST_CHECK int broker_check(struct host *host, struct metadata_cmd *cmd,
 			    char ret_message[SENTENCE_MAX]);
 
 /* broker_bucket.c */
@@ -194,7 +194,7 @@ void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 /* Takes over what the metadata say of the topic now. */
 void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct metadata_topic *mt);
 /* broker_topic_refresh() for every topic. */
-void broker_topics_refresh(struct broker *b);
+void broker_topics_refresh(struct host *host);
 /* A snapshot has taken the place of the metadata: topics are made, changed and removed. */
 void broker_topics_replaced(struct broker *b);
 /* Its readers are woken, its logs removed. */

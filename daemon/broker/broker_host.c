@@ -19,17 +19,6 @@ static int propose(struct host *host, struct metadata_cmd *cmd, struct completio
 	return broker_propose(broker_of(host), cmd, token, why);
 }
 
-static int rehearse(struct host *host, struct metadata *copy, struct metadata_cmd *cmd,
-		    struct be_why *why)
-{
-	return broker_rehearse(broker_of(host), copy, cmd, why);
-}
-
-static int check(struct host *host, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
-{
-	return broker_check(broker_of(host), cmd, ret_message);
-}
-
 static int topic_create(struct host *host, const char *name, const struct be_caller *c,
 			uint32_t mode, struct completion *token, struct be_why *why)
 {
@@ -155,16 +144,6 @@ static void on_metadata_replaced(struct host *host)
 	broker_settings_settle(b);
 }
 
-static void refresh_topics(struct host *host)
-{
-	broker_topics_refresh(broker_of(host));
-}
-
-static int sweep(struct host *host)
-{
-	return broker_sweep(broker_of(host));
-}
-
 static bool is_reachable(const struct host *host, uint32_t node)
 {
 	return cluster_is_reachable(host->cluster, node);
@@ -214,8 +193,8 @@ const struct mount_ops broker_mount_ops = {
 
 const struct host_ops broker_host_ops = {
 	.propose = propose,
-	.check = check,
-	.rehearse = rehearse,
+	.check = broker_check,
+	.rehearse = broker_rehearse,
 	.topic_create = topic_create,
 	.dlq_create = dlq_create,
 	.control = control,
@@ -234,6 +213,6 @@ const struct host_ops broker_host_ops = {
 	.on_groups_loaded = on_groups_loaded,
 	.on_groups_unloaded = on_groups_unloaded,
 	.on_metadata_replaced = on_metadata_replaced,
-	.refresh_topics = refresh_topics,
-	.sweep = sweep,
+	.refresh_topics = broker_topics_refresh,
+	.sweep = broker_sweep,
 };

@@ -269,19 +269,20 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion
 	return r;
 }
 
-int broker_rehearse(struct broker *b, struct metadata *copy, struct metadata_cmd *cmd,
+int broker_rehearse(struct host *host, struct metadata *copy, struct metadata_cmd *cmd,
 		    struct be_why *why)
 {
-	char message[SENTENCE_MAX] = "";
-	int r = prepare(b, cmd, message);
+	struct broker *b = broker_of(host);
+	int r = prepare(b, cmd, why->text);
 
 	if (!r)
-		r = metadata_rehearse(copy, cmd, message);
-	return why_fail(why, r, "%s", message);
+		r = metadata_rehearse(copy, cmd, why->text);
+	return r;
 }
 
-int broker_check(struct broker *b, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
+int broker_check(struct host *host, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
 {
+	struct broker *b = broker_of(host);
 	int r = prepare(b, cmd, ret_message);
 	const struct metadata *md = metalog_state(b->host.meta);
 

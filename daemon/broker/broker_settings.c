@@ -49,7 +49,7 @@ void broker_settings_changed(struct broker *b)
 	if (b->host.groups && before.allows_everyone != b->host.config.allows_everyone)
 		coordinator_on_access(b->host.groups, NULL);
 	if (differ(&defaults, &b->host.topic_defaults) || differ(&internal, &b->topic_defaults))
-		broker_topics_refresh(b);
+		broker_topics_refresh(&b->host);
 	if (b->host.cluster && b->host.ready)
 		shared_settings_log(&b->host, &before);
 }

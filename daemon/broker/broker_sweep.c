@@ -64,8 +64,9 @@ static void on_unknown(void *ctx, const char *dir)
 	broker_note(b, -ENOENT, 0, dir, message);
 }
 
-int broker_sweep(struct broker *b)
+int broker_sweep(struct host *host)
 {
+	struct broker *b = broker_of(host);
 	const struct store_sweeper sweeper = { b, is_known, is_named, is_deleted, on_unknown };
 
 	b->unknown_dir_cnt = 0;

@@ -67,16 +67,15 @@ int be_topic_config(struct host *host, struct be_topic *t, const struct be_calle
 	struct metadata_cmd cmd = { .kind = METADATA_CONFIG, .actor = metadata_actor_of(c->uid) };
 	const struct metadata_topic *mt =
 		metadata_find_topic_id(metalog_state(b->host.meta), t->id);
-	char sentence[SENTENCE_MAX] = "";
 	struct topic_config effective;
 	int r;
 
 	if (t->internal && !t->is_audit)
 		return refuse_internal(why);
 	r = topic_config_parse(text, len, &b->topic_defaults, cmd.changes, &cmd.change_cnt,
-			       sentence);
+			       why->text);
 	if (r)
-		return why_fail(why, r, "%s", sentence);
+		return r;
 	for (unsigned i = 0; !r && i < cmd.change_cnt; i++)
 		r = host_check_caller(host, c, ACL_OBJECT(ACL_TOPIC, t),
 				      topic_change_op(&cmd.changes[i], t->part_cnt), MAY_OWN, why);

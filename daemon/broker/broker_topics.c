@@ -263,8 +263,9 @@ void broker_topic_remove(struct broker *b, struct be_topic *t)
 	host_topic_free_unused(&b->host, t);
 }
 
-void broker_topics_refresh(struct broker *b)
+void broker_topics_refresh(struct host *host)
 {
+	struct broker *b = broker_of(host);
 	const struct metadata_topic *mt;
 
 	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(b->host.meta), i)); i++)

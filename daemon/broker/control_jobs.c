@@ -45,7 +45,6 @@ static int rebalance(struct broker *b, const struct control_job *job, struct com
 				    .action = BALANCE_START };
 	const struct metadata *md = metalog_state(b->host.meta);
 	uint32_t missing = cluster_missing_broker(md);
-	char message[SENTENCE_MAX] = "";
 	int r;
 
 	if (job->rebalance == REBALANCE_CANCEL) {
@@ -57,8 +56,8 @@ static int rebalance(struct broker *b, const struct control_job *job, struct com
 				missing);
 	if (job->rebalance == REBALANCE_START)
 		return broker_propose(b, &cmd, token, why);
-	r = broker_check(b, &cmd, message);
-	return r ? why_fail(why, r, "%s", message) : cluster_dry_run(b->host.cluster, token, why);
+	r = broker_check(&b->host, &cmd, why->text);
+	return r ?: cluster_dry_run(b->host.cluster, token, why);
 }
 
 /* Only records the request. The transaction coordinator chooses the moment of the switch. */
@@ -86,7 +85,6 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 				    .assign_cnt = job->assign_cnt };
 	const struct metadata *md = metalog_state(b->host.meta);
 	const struct metadata_broker *known = metadata_find_broker(md, job->node);
-	char message[SENTENCE_MAX] = "";
 	int r;
 
 	if (job->kind == METADATA_BALANCE)
@@ -94,9 +92,9 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 	if (job->kind == METADATA_SPREAD)
 		return spread(b, job->uid, token, why);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", job->address);
-	r = metadata_check_proposal(md, &cmd, message);
+	r = metadata_check_proposal(md, &cmd, why->text);
 	if (r)
-		return why_fail(why, r, "%s", message);
+		return r;
 	if (job->kind == METADATA_REMOVE && !cluster_can_spare(md, job->node))
 		return why_fail(
 			why, -EBUSY,

@@ -233,14 +233,11 @@ bool be_metrics_are_sliced(struct host *host)
 int be_metrics_prepare(void *host, struct completion *token)
 {
 	struct scrape *s = broker_of(host)->scrape;
+	int r = waiters_add(&s->next_readers, token);
 
-	if (buf_reserve(&s->next_readers, sizeof(uint64_t))) {
-		s->next_readers.err = 0;
-		return -ENOMEM;
-	}
-	buf_put_le64(&s->next_readers, completion_id(token));
-	timer_arm(&s->broker->host.timers, &s->timer, 0);
-	return -EINPROGRESS;
+	if (r == -EINPROGRESS)
+		timer_arm(&s->broker->host.timers, &s->timer, 0);
+	return r;
 }
 
 int scrape_init(struct broker *b)

@@ -1,6 +1,5 @@
 #include "daemon/cluster/wire.h"
 
-#include "daemon/cluster/wire_look.h"
 #include "lib/base/identity.h"
 
 #include <errno.h>
@@ -429,7 +428,29 @@ void wire_put_look(struct buf *b, const struct wire_partition *p, const struct l
 {
 	buf_put_u8(b, WIRE_LOOK);
 	put_partition(b, p);
-	look_encode(b, l);
+	buf_put_u8(b, (uint8_t)l->what);
+	buf_put_le64(b, l->id);
+	buf_put_le64(b, (uint64_t)l->end);
+	for (unsigned i = 0; i < ARRAY_CNT(l->v); i++)
+		buf_put_le64(b, (uint64_t)l->v[i]);
+	if (!look_is_by_key(l->what))
+		return;
+	buf_put_word16(b, (struct word){ (const char *)l->key.data, l->key.len });
+}
+
+/* The key borrows the cursor's bytes. */
+static void get_look(struct cursor *c, struct look *ret)
+{
+	ret->what = (enum look_what)cur_get_u8(c);
+	ret->id = cur_get_le64(c);
+	ret->end = (int64_t)cur_get_le64(c);
+	for (unsigned i = 0; i < ARRAY_CNT(ret->v); i++)
+		ret->v[i] = (int64_t)cur_get_le64(c);
+	ret->is_denied = false;
+	ret->key.len = look_is_by_key(ret->what) ? cur_get_le16(c) : 0;
+	ret->key.data = cur_get(c, ret->key.len);
+	if (ret->what >= LOOK_WHAT_CNT || ret->key.len > PART_KEY_LEN_MAX)
+		c->err = -EBADMSG;
 }
 
 void wire_put_seen(struct buf *b, const struct wire_partition *p, const struct look_answer *a)
@@ -655,7 +676,7 @@ static int get_of_partition(struct cursor *c, struct wire_message *ret)
 	case WIRE_MEND:
 		return 0;
 	case WIRE_LOOK:
-		look_decode(c, &ret->look);
+		get_look(c, &ret->look);
 		return 0;
 	case WIRE_SEEN:
 		get_seen(c, &ret->seen);

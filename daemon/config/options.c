@@ -16,6 +16,7 @@ struct subcommand {
 	const char *help;  /* the options; printed by --help */
 	void (*parse)(struct parse *p, int argc, char **argv);
 	enum { SERVE, OPERATE, PROCESS, INSPECT } group;
+	enum command command; /* its parser may choose a variant */
 };
 
 /* Says what is wrong and that the command line is at its end. */
@@ -89,54 +90,28 @@ static const struct option help_table[] = {
 	{ NULL, 0, NULL, 0 },
 };
 
-static void parse_path(struct parse *p, int argc, char **argv, const char *what,
-		       enum command command)
+static void parse_path(struct parse *p, int argc, char **argv)
 {
 	int option = getopt_long(argc, argv, ":", help_table, NULL);
 
 	if (option != -1) {
 		parse_fail_option(p, option, argv);
 	} else if (argc - optind != 1) {
-		parse_fail(p, "takes exactly one %s", what);
+		parse_fail(p, "takes exactly one %s",
+			   p->command == COMMAND_DUMP ? "data directory or .meta file"
+						      : "mount point, data directory or socket");
 	} else {
 		p->ret->path = argv[optind];
-		p->ret->command = command;
+		p->ret->command = p->command;
 	}
 }
 
-static void parse_dump(struct parse *p, int argc, char **argv)
-{
-	parse_path(p, argc, argv, "data directory or .meta file", COMMAND_DUMP);
-}
-
-static void parse_reload(struct parse *p, int argc, char **argv)
-{
-	parse_path(p, argc, argv, "mount point, data directory or socket", COMMAND_RELOAD);
-}
-
-static void parse_prepare_stop(struct parse *p, int argc, char **argv)
-{
-	parse_path(p, argc, argv, "mount point, data directory or socket", COMMAND_PREPARE_STOP);
-}
-
-static void parse_bench(struct parse *p, int argc, char **argv)
+/* The command parses its own arguments. */
+static void parse_nothing(struct parse *p, int argc, char **argv)
 {
 	p->ret->argc = argc;
 	p->ret->argv = argv;
-	p->ret->command = COMMAND_BENCH;
-}
-
-static void parse_cert(struct parse *p, int argc, char **argv)
-{
-	parse_bench(p, argc, argv);
-	p->ret->command = COMMAND_CERT;
-}
-
-/* The program behind it parses the rest, --help too. */
-static void parse_beside(struct parse *p, int argc, char **argv)
-{
-	parse_bench(p, argc, argv);
-	p->ret->command = COMMAND_BESIDE;
+	p->ret->command = p->command;
 }
 
 /* Parses a duration of at least one second. A number without a unit counts seconds. */
@@ -242,10 +217,11 @@ static void parse_health(struct parse *p, int argc, char **argv)
 
 static const struct subcommand subcommands[] = {
 	{ "broker", "--data DIR [--mount DIR] [OPTION]...",
-	  "Run a broker and mount its topics as directories", broker_help, parse_broker, SERVE },
+	  "Run a broker and mount its topics as directories", broker_help, parse_broker, SERVE,
+	  COMMAND_BROKER },
 	{ "mount", "--mount DIR --url URL,...|--bootstrap HOST:PORT,...|--bucket URL [OPTION]...",
 	  "Mount a cluster's topics without storing data on this host", mount_help, parse_mount,
-	  SERVE },
+	  SERVE, COMMAND_MOUNT },
 	{ "cert", "[--days N] [--uids LIST [--gids LIST]] DIR ID@HOST...",
 	  "Create certificates for brokers, gateways and client-only mounts",
 	  "Creates ca.pem and ca.key in DIR if they are missing, then ID.pem and ID.key for each\n"
@@ -261,7 +237,7 @@ static const struct subcommand subcommands[] = {
 	  "  --uids LIST    required for a client-only mount: the users that it may act for,\n"
 	  "                 such as 1000,2000-2999, or `all`, which includes root\n"
 	  "  --gids LIST    the only groups that it may claim (default: as --uids)\n" HELP_ONLY,
-	  parse_cert, OPERATE },
+	  parse_nothing, OPERATE, COMMAND_CERT },
 	{ "rescue", "DIR [--yes]", "Start a new cluster from the data of one surviving broker",
 	  "Use this if a majority of the cluster is permanently lost. Reports what the stopped\n"
 	  "broker's data directory contains and what may be lost. Exit status: 0 done, 1 nothing\n"
@@ -275,7 +251,7 @@ static const struct subcommand subcommands[] = {
 	  "  --from URL     with tiered storage: the store, whose newest snapshot is adopted\n"
 	  "  --ignore-bucket\n"
 	  "                 proceed without that snapshot\n" STORE_HELP,
-	  parse_rescue, INSPECT },
+	  parse_rescue, INSPECT, COMMAND_RESCUE },
 	{ "restore", "--from URL --data DIR [OPTION]...",
 	  "Start a new cluster from an object store",
 	  "Creates a data directory with the topics, settings, permissions, schemas and group\n"
@@ -293,7 +269,7 @@ static const struct subcommand subcommands[] = {
 	  "  --take-over    own the objects, and stop the old cluster's uploads; needs --yes\n"
 	  "  --remove ID    only delete this cluster's history from the store; needs --yes\n"
 	  "  --yes          confirm that no other cluster needs the objects\n" STORE_HELP,
-	  parse_restore, INSPECT },
+	  parse_restore, INSPECT, COMMAND_RESTORE },
 	{ "verify", "DIR|URL [OPTION]...",
 	  "Check a stopped broker's data directory, or an object store",
 	  "Prints one line per fault. Exit status: 0 no faults, 1 faults found, 2 the directory\n"
@@ -303,7 +279,7 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs verify data\n"
 	  "  topicfs verify s3://logs/prod\n"
 	  "\n" SNAPSHOT_HELP STORE_HELP,
-	  parse_verify, INSPECT },
+	  parse_verify, INSPECT, COMMAND_VERIFY },
 	{ "dump", "DIR|FILE.meta", "Print batches and records as JSON lines",
 	  "Each line is an object whose first field is \"type\": segment, batch, record (in the\n"
 	  "mount's json format), command or snapshot (cluster metadata), or fault.\n"
@@ -312,7 +288,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs dump data | jq 'select(.type == \"record\")'\n"
 	  "\n" HELP_ONLY,
-	  parse_dump, INSPECT },
+	  parse_path, INSPECT, COMMAND_DUMP },
 	{ "file", "BROKER|--url URL ACTION [ARGUMENT] PATH",
 	  "Read and write a broker's files without a mount",
 	  "BROKER is a data directory, a socket or a mount point. ACTION is cat, write (standard\n"
@@ -321,7 +297,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  echo 'drain 3' | topicfs file data write cluster/control\n"
 	  "\n" HELP_ONLY URL_HELP,
-	  parse_file, OPERATE },
+	  parse_file, OPERATE, COMMAND_FILE },
 	{ "work", "--mount DIR|--url URL [OPTION]... GROUP TOPIC -- COMMAND [ARGUMENT]...",
 	  "Run a command for each record of a queue or group",
 	  "The value is on standard input. The variables TOPICFS_JOB_KEY, TOPICFS_JOB_OFFSET and\n"
@@ -337,7 +313,7 @@ static const struct subcommand subcommands[] = {
 	  "  --jobs N       commands that run at a time, 1 to 200 (default 1)\n"
 	  "  --renew        renew the leases of running jobs, so that they can outlast lease.ms\n"
 	  "  --once         exit when no record is available\n" HELP_ONLY URL_HELP,
-	  parse_work, PROCESS },
+	  parse_work, PROCESS, COMMAND_WORK },
 	{ "pipe", "--mount DIR|--url URL [OPTION]... GROUP FROM TO -- COMMAND [ARGUMENT]...",
 	  "Run a filter from one topic to another, exactly once",
 	  "The command gets batches of lines from the topic FROM. If it exits with 0, its output\n"
@@ -361,7 +337,7 @@ static const struct subcommand subcommands[] = {
 	  "  --max-failures N\n"
 	  "                 stop at this many bad records in a row, 2 to 10000 (default "
 	  "10)\n" HELP_ONLY URL_HELP,
-	  parse_pipe, PROCESS },
+	  parse_pipe, PROCESS, COMMAND_PIPE },
 	{ "sandbox", "[OPTION]... [-- COMMAND [ARGUMENT]...]",
 	  "Run a command or a shell with a temporary broker",
 	  "The command gets KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL, TOPICFS_URL,\n"
@@ -379,7 +355,7 @@ static const struct subcommand subcommands[] = {
 	  "                 show the broker's log; by default, only its errors are shown\n"
 	  "  --anonymous    let every local user use the ports, not only you and root\n"
 	  "  --no-mount     do not use FUSE\n" HELP_ONLY,
-	  parse_sandbox, SERVE },
+	  parse_sandbox, SERVE, COMMAND_SANDBOX },
 	{ "reload", "MOUNT", "Upgrade or reconfigure a running broker without unmounting",
 	  "Restarts the broker with the installed binary and returns when it is ready. Open files\n"
 	  "stay open, and calls on them block briefly. If the new process fails to start, the\n"
@@ -389,7 +365,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs reload mnt\n"
 	  "\n" HELP_ONLY,
-	  parse_reload, OPERATE },
+	  parse_path, OPERATE, COMMAND_RELOAD },
 	{ "prepare-stop", "MOUNT", "Wait until the cluster can do without a broker",
 	  "Returns when the other brokers can keep the quorum and min.insync.replicas without\n"
 	  "this one. Stop the broker afterward. For a broker without a mount, pass its data\n"
@@ -398,7 +374,7 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs prepare-stop /srv/topicfs && systemctl stop topicfs\n"
 	  "\n" HELP_ONLY,
-	  parse_prepare_stop, OPERATE },
+	  parse_path, OPERATE, COMMAND_PREPARE_STOP },
 	{ "bench", "[WORKLOAD] [OPTION]...", "Compare performance with the native file system",
 	  "Workloads (default: all):\n"
 	  "  append   one 100-byte line per write()\n"
@@ -412,11 +388,11 @@ static const struct subcommand subcommands[] = {
 	  "  --dir DIR      working directory (default $TMPDIR, or /tmp)\n"
 	  "  --pairs N      runs on each file system, 1 to 99 (default 5)\n"
 	  "  --seconds S    duration of one run, 50ms to 60s (default 0.5)\n" HELP_ONLY,
-	  parse_bench, OPERATE },
+	  parse_nothing, OPERATE, COMMAND_BENCH },
 	{ "http", "--mount DIR [OPTION]...", "Serve a mount over HTTP: API, console, metrics", "",
-	  parse_beside, SERVE },
+	  parse_nothing, SERVE, COMMAND_BESIDE },
 	{ "kafka", "--mount DIR [OPTION]...", "Serve a mount to Kafka clients and tools", "",
-	  parse_beside, SERVE },
+	  parse_nothing, SERVE, COMMAND_BESIDE },
 	{ "health", "[--timeout SECONDS] [--print-ok] [MOUNT]",
 	  "Print the current problems of the cluster",
 	  "Prints one line per problem, worst first. Exit status: 0 no problems, 1 only warnings,\n"
@@ -430,7 +406,7 @@ static const struct subcommand subcommands[] = {
 	  "  --timeout SECONDS    how long to wait for the broker, as in 30 or 1m (default "
 	  "5,\n"
 	  "                       for each URL)\n" HELP_ONLY URL_HELP,
-	  parse_health, OPERATE },
+	  parse_health, OPERATE, COMMAND_HEALTH },
 	{ "top", "[--interval SECONDS] [--count N] [MOUNT]",
 	  "Show live throughput, lag and replication status",
 	  "Press q to quit.\n"
@@ -441,7 +417,7 @@ static const struct subcommand subcommands[] = {
 	  "  --mount DIR          a mount point, data directory or socket; the same as MOUNT\n"
 	  "  --interval SECONDS   time between refreshes, as in 30 or 1m (default 1)\n"
 	  "  --count N            exit after N refreshes (default 0: never)\n" HELP_ONLY URL_HELP,
-	  parse_top, OPERATE },
+	  parse_top, OPERATE, COMMAND_TOP },
 };
 
 static void print_global_help(FILE *out)
@@ -479,10 +455,11 @@ static bool wants_help(int argc, char **argv, const struct subcommand *c)
 	bool found = false;
 	int option;
 
-	if (c->parse == parse_beside)
+	/* A gateway prints its own help. */
+	if (c->command == COMMAND_BESIDE)
 		return false;
-	if (c->parse == parse_bench || c->parse == parse_cert || c->parse == parse_file ||
-	    c->parse == parse_work || c->parse == parse_pipe || c->parse == parse_sandbox) {
+	if (c->parse == parse_nothing || c->parse == parse_file || c->parse == parse_work ||
+	    c->parse == parse_pipe || c->parse == parse_sandbox) {
 		for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
 			found |= !strcmp(argv[i], "--help");
 		return found;
@@ -521,6 +498,7 @@ static void parse_subcommand(struct parse *p, int argc, char **argv)
 		if (strcmp(c->name, name))
 			continue;
 		p->name = c->name;
+		p->command = c->command;
 		if (wants_help(argc, argv, c)) {
 			print_help(p->out, c);
 			return;

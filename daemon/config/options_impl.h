@@ -12,6 +12,7 @@ struct parse {
 	const char *refuse_env; /* the value of CONFIG_REFUSE_ENV, or NULL */
 	const char *variable;	/* the environment variable that is being parsed, or NULL */
 	bool has_url_option, has_secret; /* see parse_next() */
+	enum command command;		 /* of the subcommand, if several share a parser */
 	struct options *ret;
 };
 

@@ -99,3 +99,23 @@ void host_perms_cmd(enum metadata_kind kind, uint32_t actor, const struct be_per
 		(uint8_t)((perm->set_mode ? METADATA_MODE : 0) |
 			  (perm->set_uid ? METADATA_UID : 0) | (perm->set_gid ? METADATA_GID : 0));
 }
+
+int waiters_add(struct buf *waiters, struct completion *token)
+{
+	if (buf_reserve(waiters, sizeof(uint64_t))) {
+		waiters->err = 0;
+		return -ENOMEM;
+	}
+	buf_put_le64(waiters, completion_id(token));
+	return -EINPROGRESS;
+}
+
+void waiters_wake(const struct host *host, struct buf *waiters)
+{
+	struct buf tokens = *waiters;
+
+	buf_init(waiters);
+	for (size_t i = 0; host->fs && i < tokens.len; i += sizeof(uint64_t))
+		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
+	buf_fini(&tokens);
+}

@@ -199,6 +199,11 @@ static inline bool host_is_mount(const struct host *host)
 
 /* Reads CLOCK_MONOTONIC. */
 int64_t host_mono_us(void);
+/* Adds a token to a buffer of completion IDs. Returns -EINPROGRESS, or -ENOMEM without a change. */
+MUST_CHECK int waiters_add(struct buf *waiters, struct completion *token);
+/* Completes those tokens while the file layer exists, and empties the buffer. */
+void waiters_wake(const struct host *host, struct buf *waiters);
+
 /* The cluster ID as Kafka shows it, in URL-safe base64 without padding. */
 #define CLUSTER_ID_TEXT_LEN 22U
 void host_cluster_id_text(const struct host *host, char ret[CLUSTER_ID_TEXT_LEN + 1]);

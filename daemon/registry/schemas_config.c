@@ -105,17 +105,16 @@ int be_subject_config(struct host *host, uint32_t uid, const char *name, const c
 	struct metadata_cmd cmd = { .kind = METADATA_REGISTRY_CONFIG,
 				    .actor = metadata_actor_of(uid),
 				    .compatibility = METADATA_COMPATIBILITY_UNSET };
-	char message[SENTENCE_MAX] = "";
 	int r;
 
 	if (text) {
-		r = parse(text, len, &cmd, message);
+		r = parse(text, len, &cmd, why->text);
 	} else {
-		r = s ? check_removable(md, s, message) : 0;
+		r = s ? check_removable(md, s, why->text) : 0;
 		cmd.config_mask = SUBJECT_SET_ALL & ~SUBJECT_SET_FORCE;
 	}
 	if (r)
-		return why_fail(why, r, "%s", message);
+		return r;
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);
 	return host_propose(host, &cmd, token, why);
 }

@@ -423,18 +423,15 @@ int be_group_config(struct host *host, struct be_group *g, const struct be_calle
 	struct coordinator *c = host->groups;
 	struct metadata_cmd cmd = { .kind = METADATA_GROUP_CONFIG,
 				    .actor = metadata_actor_of(caller->uid) };
-	char sentence[SENTENCE_MAX] = "";
 	int r;
 
 	if (host_check_caller(host, caller, ACL_OBJECT(ACL_GROUP, g), ACL_ALTER_CONFIGS, MAY_OWN,
 			      why))
 		return -EACCES;
 	r = setting_changes_parse(&group_rules, text, len, cmd.group_changes, &cmd.group_change_cnt,
-				  sentence);
-	if (r)
-		return why_fail(why, r, "%s", sentence);
-	if (!cmd.group_change_cnt)
-		return 0;
+				  why->text);
+	if (r || !cmd.group_change_cnt)
+		return r;
 	r = access_dlq(c, g, caller, &cmd, why)
 		    ?: coord_check_config(c, coord_group_of(g), &cmd, why);
 	memcpy(cmd.group_id, g->id, 16);

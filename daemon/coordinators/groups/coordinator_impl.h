@@ -357,15 +357,12 @@ MUST_CHECK int coord_write_state(struct coordinator *c, struct coord_group *g);
  * tens of MiB. */
 MUST_CHECK int coord_write_offsets(struct coordinator *c, struct coord_group *g,
 				   const struct group_offset *offsets, uint32_t cnt);
-/* The same, with other records after the offsets. Either count may be 0. */
+/* The same, with other records after the offsets. Either count may be 0. A commit that recovery
+ * must recognize has a label, and the others pass NULL. */
 MUST_CHECK int coord_write_batch(struct coordinator *c, struct coord_group *g,
 				 const struct group_offset *offsets, uint32_t cnt,
-				 const struct record *others, uint32_t other_cnt);
-/* The same, for a commit that recovery must recognize. label may be NULL. */
-MUST_CHECK int coord_write_labeled(struct coordinator *c, struct coord_group *g,
-				   const struct group_offset *offsets, uint32_t cnt,
-				   const struct record *others, uint32_t other_cnt,
-				   const struct part_origin *label);
+				 const struct record *others, uint32_t other_cnt,
+				 const struct part_origin *label);
 /* The same of one, together with the end of an intent. */
 MUST_CHECK int coord_end_intent(struct coordinator *c, struct coord_group *g,
 				const struct group_offset *o);

@@ -220,10 +220,9 @@ static uint32_t fitting_cnt(const struct group_offset *offsets, uint32_t cnt)
 	return n;
 }
 
-int coord_write_labeled(struct coordinator *c, struct coord_group *g,
-			const struct group_offset *offsets, uint32_t cnt,
-			const struct record *others, uint32_t other_cnt,
-			const struct part_origin *label)
+int coord_write_batch(struct coordinator *c, struct coord_group *g,
+		      const struct group_offset *offsets, uint32_t cnt, const struct record *others,
+		      uint32_t other_cnt, const struct part_origin *label)
 {
 	int r = 0;
 
@@ -233,18 +232,11 @@ int coord_write_labeled(struct coordinator *c, struct coord_group *g,
 	return r ? r : write_batch(c, g, offsets, cnt, others, other_cnt, label);
 }
 
-int coord_write_batch(struct coordinator *c, struct coord_group *g,
-		      const struct group_offset *offsets, uint32_t cnt, const struct record *others,
-		      uint32_t other_cnt)
-{
-	return coord_write_labeled(c, g, offsets, cnt, others, other_cnt, NULL);
-}
-
 int coord_write_offsets(struct coordinator *c, struct coord_group *g,
 			const struct group_offset *offsets, uint32_t cnt)
 {
 	PRE(cnt);
-	return coord_write_batch(c, g, offsets, cnt, NULL, 0);
+	return coord_write_batch(c, g, offsets, cnt, NULL, 0, NULL);
 }
 
 int coord_end_intent(struct coordinator *c, struct coord_group *g, const struct group_offset *o)
@@ -253,7 +245,7 @@ int coord_end_intent(struct coordinator *c, struct coord_group *g, const struct 
 	size_t key_len = put_key(g, GROUP_KEY_INTENT, o->topic_id, o->partition, key);
 	struct record end = record_of(c, key, key_len, NULL, 0);
 
-	return coord_write_batch(c, g, o, 1, &end, 1);
+	return coord_write_batch(c, g, o, 1, &end, 1, NULL);
 }
 
 int coord_write_intent(struct coordinator *c, struct coord_group *g, const struct be_topic *t,

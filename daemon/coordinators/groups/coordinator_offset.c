@@ -259,21 +259,18 @@ static int write_commit(struct coordinator *c, struct coord_group *g,
 			const struct be_caller *caller, const char *text, size_t len,
 			struct be_why *why)
 {
-	char sentence[REQUEST_SENTENCE_LEN] = "";
 	struct request_lines lines;
 	struct pending p = { .caller = caller };
 	struct commit_line l;
 	int r;
 
 	request_lines_init(&lines, text, len);
-	while ((r = commit_line_next(&lines, &l, sentence)) > 0) {
+	while ((r = commit_line_next(&lines, &l, why->text)) > 0) {
 		r = l.offset < 0 ? put_uncommitted(c, g, &l, &p, why)
 				 : pending_put_line(c, g, caller, &l, &p, why);
 		if (r)
 			break;
 	}
-	if (r && !*why->text)
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
 	if (!r)
 		r = pending_store(c, g, &p, why);
 	pending_fini(&p);
@@ -373,10 +370,8 @@ static int seek_line(struct coordinator *c, struct coord_group *g, int32_t tgid,
 		return r;
 	t = part->topic;
 	if (position_parse(l->position, l->position_len, true, &pos)) {
-		char sentence[REQUEST_SENTENCE_LEN];
 
-		r = seek_refuse(lines, l, POSITION_FORM, sentence);
-		return why_fail(why, r, "%s", sentence);
+		return seek_refuse(lines, l, POSITION_FORM, why->text);
 	}
 	position_fix(&pos, c->host->now_ms);
 	to = l->has_partition ? from + 1 : t->part_cnt;
@@ -447,7 +442,6 @@ static void log_seek(const struct coord_group *g, const struct buf *lines)
 static int write_seek(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
 		      const char *text, size_t len, struct be_why *why)
 {
-	char sentence[REQUEST_SENTENCE_LEN] = "";
 	struct request_lines lines;
 	struct pending p = { .caller = caller };
 	struct buf old = { 0 };
@@ -455,13 +449,11 @@ static int write_seek(struct coordinator *c, struct coord_group *g, const struct
 	int r;
 
 	request_lines_init(&lines, text, len);
-	while ((r = seek_line_next(&lines, &l, sentence)) > 0) {
+	while ((r = seek_line_next(&lines, &l, why->text)) > 0) {
 		r = seek_line(c, g, caller->tgid, &lines, &l, &p, why);
 		if (r)
 			break;
 	}
-	if (r && !*why->text)
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
 	if (!r) {
 		list_old_offsets(g, &p, &old);
 		r = pending_store(c, g, &p, why);

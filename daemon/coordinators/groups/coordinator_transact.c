@@ -49,7 +49,6 @@ int coordinator_check_offsets(struct coordinator *c, struct be_group *bg, const 
 			      size_t len, struct buf *out, uint32_t *ret_cnt, struct be_why *why)
 {
 	struct coord_group *g = coord_group_of(bg);
-	char sentence[REQUEST_SENTENCE_LEN] = "";
 	struct request_lines lines;
 	struct pending p = { 0 };
 	struct commit_line l;
@@ -62,10 +61,8 @@ int coordinator_check_offsets(struct coordinator *c, struct be_group *bg, const 
 		r = -EINVAL;
 	}
 	request_lines_init(&lines, text, len);
-	while (!r && (r = commit_line_next(&lines, &l, sentence)) > 0)
+	while (!r && (r = commit_line_next(&lines, &l, why->text)) > 0)
 		r = check_line(c, g, &l, &p, why);
-	if (r && !*why->text)
-		snprintf(why->text, sizeof(why->text), "%s", sentence);
 	if (!r)
 		r = pending_check(c, g, &p, why) ?: encode(&p, out);
 	if (!r)
@@ -174,7 +171,7 @@ int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
 	if (!r && g)
 		r = decode(c, g, offsets, cnt, from, &p);
 	if (!r && p.cnt)
-		r = coord_write_labeled(c, g, p.offsets, p.cnt, NULL, 0, label);
+		r = coord_write_batch(c, g, p.offsets, p.cnt, NULL, 0, label);
 	if (!r && g) {
 		c->commits += p.cnt;
 		g->commits += p.cnt;

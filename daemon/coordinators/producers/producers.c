@@ -325,16 +325,11 @@ int be_producer_wait(void *host, struct completion *token)
 {
 	struct producer_shards *shards = ((struct host *)host)->producers;
 	struct producer_step *s = shards->blocked;
-	int r;
 
 	if (!s)
 		return producers_create_topic(shards, token);
 	shards->blocked = NULL;
-	r = buf_reserve(&s->waiting, sizeof(uint64_t));
-	if (r)
-		return r;
-	buf_put_le64(&s->waiting, completion_id(token));
-	return -EINPROGRESS;
+	return waiters_add(&s->waiting, token);
 }
 
 /* ---- Writing ---- */

@@ -87,13 +87,7 @@ static void step_free(struct producer_step *s)
 /* Retries the requests that wait for the step. */
 static void wake(struct producer_step *s)
 {
-	struct producers *all = s->all;
-	struct buf tokens = s->waiting;
-
-	buf_init(&s->waiting);
-	for (size_t i = 0; all->host->fs && i < tokens.len; i += sizeof(uint64_t))
-		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
-	buf_fini(&tokens);
+	waiters_wake(s->all->host, &s->waiting);
 }
 
 void producers_unload(struct producers *all)

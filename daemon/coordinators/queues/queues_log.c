@@ -80,7 +80,7 @@ static int write_all(struct writer *w)
 			pos += rec->key_len;
 		}
 		r = coord_write_batch(w->c, w->g, (const void *)w->offsets->data, offset_cnt,
-				      n ? recs + done : NULL, n);
+				      n ? recs + done : NULL, n, NULL);
 	}
 	/* The caller marks every change as stored. */
 	POST(r || (size_t)(pos - w->bytes->data) == w->bytes->len);

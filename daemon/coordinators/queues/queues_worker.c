@@ -227,13 +227,10 @@ static int check_request(struct be_worker *w, const struct receive_request *req,
 
 static int set_request(struct be_worker *w, const char *text, size_t len, struct be_why *why)
 {
-	char message[REQUEST_SENTENCE_LEN] = "";
 	struct receive_request req = { 0 };
-	int r = receive_request_parse(text, len, &req, message);
+	int r = receive_request_parse(text, len, &req, why->text);
 
-	if (r)
-		snprintf(why->text, sizeof(why->text), "%s", message);
-	else
+	if (!r)
 		r = check_request(w, &req, why);
 	if (r) {
 		receive_request_fini(&req);

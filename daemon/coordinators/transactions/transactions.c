@@ -277,26 +277,18 @@ void txn_drop(struct transactions *all, struct txn_session *s)
 
 void txn_wake(struct transactions *all)
 {
-	struct buf tokens = all->waiting;
-
-	buf_init(&all->waiting);
-	for (size_t i = 0; all->host->fs && i < tokens.len; i += sizeof(uint64_t))
-		complete(completion_of(le64_load(tokens.data + i)), 0, NULL);
-	buf_fini(&tokens);
+	waiters_wake(all->host, &all->waiting);
 }
 
 int be_txn_wait(struct host *host, uint32_t shard, struct completion *token)
 {
 	struct transactions *all = transactions_at(host->transactions, shard);
-	int r = all ? buf_reserve(&all->waiting, sizeof(uint64_t)) : -EHOSTUNREACH;
 
+	if (!all)
+		return -EHOSTUNREACH;
 	/* If records are not durable yet, wait for that instead. */
-	if (!r && txn_wait_durable(all, token) == -EINPROGRESS)
-		return -EINPROGRESS;
-	if (r)
-		return r;
-	buf_put_le64(&all->waiting, completion_id(token));
-	return -EINPROGRESS;
+	return txn_wait_durable(all, token) == -EINPROGRESS ? -EINPROGRESS
+							    : waiters_add(&all->waiting, token);
 }
 
 void txn_end(struct transactions *all, struct txn_session *s)

@@ -82,12 +82,7 @@ uint32_t txn_free_slot(const struct transactions *all)
 
 int stage_await(struct txn_stage *st, struct completion *token)
 {
-	if (buf_reserve(&st->waiting, sizeof(uint64_t))) {
-		st->waiting.err = 0;
-		return -ENOMEM;
-	}
-	buf_put_le64(&st->waiting, completion_id(token));
-	return -EINPROGRESS;
+	return waiters_add(&st->waiting, token);
 }
 
 void stage_wake(struct txn_stage *st, int err)
