@@ -23,7 +23,7 @@ FOLDERS += daemon/core
 daemon/core_SRC := host.c host_access.c host_elect.c host_state.c host_topics.c quarantine.c \
 	tenure.c health_list.c
 daemon/core_USES := daemon/core store/store.h lib/protocol/place.h store/tier/bucket.h replication \
-	daemon/config raft/metalog raft/metadata lib/quota lib/record/base64.h
+	daemon/config raft/metalog raft/metadata lib/net/net.h lib/quota lib/record/base64.h
 daemon/core_CHECKS := transaction_shards health_* mode_checks
 
 # The broker's side of users, ACLs and quotas.

@@ -105,7 +105,7 @@ void part_replica_show(struct part_replica *pr)
 		all_of(pr)->events.on_risen(all_of(pr)->events.ctx, p, true);
 }
 
-static void report_log(struct part_replica *pr)
+void part_report_log(struct part_replica *pr)
 {
 	const struct plog *log = pr->part->log;
 
@@ -138,7 +138,7 @@ static void begin_sync(struct part_replica *pr)
 			completion_id(&pr->sync_wait.done));
 	pr->is_syncing = replica_wait_begin(pr, r);
 	if (!r)
-		report_log(pr);
+		part_report_log(pr);
 }
 
 void part_replica_want_stable(struct part_replica *pr, int64_t end)
@@ -155,7 +155,7 @@ void part_replica_appended(struct be_partition *p)
 	PRE(replica_leads(&pr->r) && p->log->leader_epoch == pr->r.set.epoch);
 	PRE(p->log->next_offset >= pr->r.end);
 	remember_end(pr);
-	report_log(pr);
+	part_report_log(pr);
 	part_replica_show(pr);
 	part_replica_touch(pr);
 }
@@ -225,7 +225,7 @@ void part_replica_on_cut(struct part_replica *pr)
 	pr->end_cnt = 0;
 	pr->uncopyable_end = 0;
 	remember_end(pr);
-	report_log(pr);
+	part_report_log(pr);
 	if (pr->seen <= log->next_offset)
 		return;
 	pr->seen = log->watermark = log->next_offset;
@@ -291,7 +291,7 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	pr->seen_pos = 0;
 	all_of(pr)->has_unsaved = true;
 	remember_end(pr);
-	report_log(pr);
+	part_report_log(pr);
 	return copy_mark_set(log, (struct copy_mark){ 0 });
 }
 
@@ -393,7 +393,7 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 			return restart_log(pr, a, NULL, 0);
 		all->copies.in_bytes += r ? 0 : len;
 		remember_end(pr);
-		report_log(pr);
+		part_report_log(pr);
 	}
 	pr->is_far_behind = log->next_offset < a->watermark;
 	if (!r && a->watermark >= 0) {
@@ -441,7 +441,7 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 	/* A background sync may have done what the leader asks for. Only this fetch would say so.
 	 */
 	if (replica_wants_sync(&pr->r))
-		report_log(pr);
+		part_report_log(pr);
 	if (!store_is_start_saved(all_of(pr)->store, p->log))
 		pr->asked_ms = INT64_MIN;
 	else if (!a->is_beside)
@@ -550,7 +550,7 @@ static void on_synced(struct part_replica *pr)
 	/* Report the sync at once, unless the next fetch is about to be sent anyway. */
 	if (!pr->is_far_behind)
 		pr->asked_ms = INT64_MIN;
-	report_log(pr);
+	part_report_log(pr);
 }
 
 void part_replica_opened(struct be_partition *p)
@@ -573,7 +573,7 @@ void part_replica_opened(struct be_partition *p)
 	if (replica_leads(&pr->r))
 		part_tier_take_over(p);
 	pr->end_cnt = 0;
-	report_log(pr);
+	part_report_log(pr);
 	pr->asked_ms = INT64_MIN;
 	log->leader_epoch = pr->r.set.epoch;
 	log->is_unconfirmed = true;

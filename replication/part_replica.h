@@ -484,4 +484,7 @@ MUST_CHECK int part_far_epochs(struct be_partition *p, int64_t off, struct batch
 MUST_CHECK int part_far_look(struct be_partition *p, enum look_what what, const int64_t v[5],
 			     int64_t ret[3]);
 
+/* Tells the replica the offsets of its log. */
+void part_report_log(struct part_replica *pr);
+
 #endif

@@ -9,14 +9,6 @@
 
 #include <stdio.h>
 
-static void report_log(struct be_partition *p)
-{
-	const struct plog *log = p->log;
-
-	replica_on_log(&p->replica->r, log->start_offset, log->next_offset,
-		       MIN(log->synced.next_offset, log->next_offset));
-}
-
 /* On a bucket mount, the log is empty and starts at the extent's end, so all records are cold. */
 static void follow_extent(struct be_partition *p, const struct tier_extent *e)
 {
@@ -41,7 +33,7 @@ void part_tier_refresh(struct be_partition *p)
 	if (p->topic->all->is_read_only)
 		follow_extent(p, e);
 	if (p->replica && p->replica->r.end >= 0)
-		report_log(p);
+		part_report_log(p->replica);
 }
 
 /* ---- Comparing the log with the extent ---- */
@@ -120,7 +112,7 @@ static int restart(struct be_partition *p, int64_t offset, uint64_t pos)
 		pr->seen_pos = pos;
 		pr->was_settled = false;
 		all->has_unsaved = p->may_have_lost = true;
-		report_log(p);
+		part_report_log(p->replica);
 	}
 	return 0;
 }

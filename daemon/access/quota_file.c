@@ -66,15 +66,15 @@ uint64_t be_quota_used(struct host *host, uint32_t uid, enum quota_key key)
 	case QUOTA_CONNECTIONS:
 		return tally_get(&host->limiter.connections, uid);
 	case QUOTA_PARTITIONS:
-		return metadata_owned_partition_cnt(metalog_state(host->meta), uid);
+		return metadata_owned_partition_cnt(host_metadata(host), uid);
 	case QUOTA_TRANSACTION_BYTES:
 		return transactions_user_bytes(host->transactions, uid);
 	case QUOTA_GROUPS:
-		return metadata_owned(metalog_state(host->meta), uid, OWNED_GROUPS);
+		return metadata_owned(host_metadata(host), uid, OWNED_GROUPS);
 	case QUOTA_SUBJECTS:
-		return metadata_owned(metalog_state(host->meta), uid, OWNED_SUBJECTS);
+		return metadata_owned(host_metadata(host), uid, OWNED_SUBJECTS);
 	case QUOTA_SCHEMA_BYTES:
-		return metadata_owned(metalog_state(host->meta), uid, OWNED_SCHEMA_BYTES);
+		return metadata_owned(host_metadata(host), uid, OWNED_SCHEMA_BYTES);
 	case QUOTA_PRODUCE:
 	case QUOTA_CONSUME:
 	case QUOTA_KEY_CNT:

@@ -93,7 +93,7 @@ static bool creates_topic(enum metadata_kind kind)
 static void topic_changed(struct broker *b, const struct metadata_result *res)
 {
 	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(b->host.meta), res->topic_id);
+		metadata_find_topic_id(host_metadata(&b->host), res->topic_id);
 	struct be_topic *t = host_stored_topic(&b->host, res->topic_id);
 	struct be_topic *displaced = host_stored_topic(&b->host, res->displaced_id);
 
@@ -142,7 +142,7 @@ static void topic_changed(struct broker *b, const struct metadata_result *res)
 static bool is_registered(struct broker *b)
 {
 	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(b->host.meta), b->host.options->node);
+		metadata_find_broker(host_metadata(&b->host), b->host.options->node);
 
 	return self && self->incarnation == b->host.incarnation &&
 	       !memcmp(self->directory_id, store_directory_id(b->host.store), 16);
@@ -155,7 +155,7 @@ static bool on_joined(struct broker *b)
 	b->is_old_copy |= !b->host.ready && quorum_is_old_copy(b->host.meta, b->host.options->node);
 	if (!is_registered(b))
 		return false;
-	if (metadata_version(metalog_state(b->host.meta)) < WIRE_OLDEST) {
+	if (metadata_version(host_metadata(&b->host)) < WIRE_OLDEST) {
 		cluster_await_raise(b->host.cluster);
 		return false;
 	}
@@ -180,7 +180,7 @@ static bool on_joined(struct broker *b)
 /* Loading a snapshot can also raise the version. That is not logged as an upgrade. */
 static void log_version(struct broker *b, enum metadata_kind kind)
 {
-	unsigned version = metadata_version(metalog_state(b->host.meta));
+	unsigned version = metadata_version(host_metadata(&b->host));
 
 	if (kind == METADATA_VERSION && b->host.ready && version > b->logged_version)
 		LOG_AT(LOG_INFO, "cluster", 0, "the upgrade to wire version %u is finalized",
@@ -247,7 +247,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 		producers_on_topic(b->host.producers);
 	if (!token)
 		return;
-	why.unique = host_unique(&b->host, metadata_applied_index(metalog_state(b->host.meta)));
+	why.unique = host_unique(&b->host, metadata_applied_index(host_metadata(&b->host)));
 	complete(token, res->err, &why);
 }
 
@@ -508,7 +508,7 @@ static int raise_version(struct broker *b, char *ret_message)
 	struct be_why why = { 0 };
 	int r;
 
-	if (metadata_version(metalog_state(b->host.meta)) >= WIRE_OLDEST) {
+	if (metadata_version(host_metadata(&b->host)) >= WIRE_OLDEST) {
 		if (!is_reload)
 			finalize_alone(b);
 		return 0;
@@ -520,7 +520,7 @@ static int raise_version(struct broker *b, char *ret_message)
 
 static int register_broker(struct broker *b, char *sentence)
 {
-	struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct metadata_broker *self = metadata_find_broker(md, b->host.options->node);
 	struct metadata_cmd cmd = { .kind = METADATA_BROKER, .node = b->host.options->node };
 	int r;
@@ -574,7 +574,7 @@ static int open_metadata(struct broker *b, char *sentence)
 		tiering_stop(b->host.tiering);
 		return follower_open(&b->host, &b->follower, sentence);
 	}
-	if (r || metadata_members(metalog_state(b->host.meta))->cnt < 2)
+	if (r || metadata_members(host_metadata(&b->host))->cnt < 2)
 		return r;
 	snprintf(sentence, SENTENCE_MAX,
 		 "the data directory belongs to a cluster; start the broker with --listen, and "
@@ -587,12 +587,12 @@ static int open_metadata(struct broker *b, char *sentence)
 static bool goes_on(struct broker *b)
 {
 	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(b->host.meta), b->host.options->node);
+		metadata_find_broker(host_metadata(&b->host), b->host.options->node);
 
 	if (b->host.cluster || !b->host.options->relay || b->host.options->relay->device < 0 ||
 	    b->host.report.is_remounted || !self ||
 	    strcmp(self->rack, b->host.options->rack) != 0 ||
-	    metadata_version(metalog_state(b->host.meta)) < WIRE_OLDEST)
+	    metadata_version(host_metadata(&b->host)) < WIRE_OLDEST)
 		return false;
 	b->host.incarnation = self->incarnation;
 	b->host.ready = true;
@@ -634,7 +634,7 @@ int broker_take_up(struct broker *b, char *sentence)
 
 static int check_version(const struct broker *b, char *ret_message)
 {
-	if (metadata_version(metalog_state(b->host.meta)) <= wire_newest())
+	if (metadata_version(host_metadata(&b->host)) <= wire_newest())
 		return 0;
 	return sentence_fail(ret_message, -EPROTONOSUPPORT,
 			     "the upgrade to a newer release is finalized: install it again");

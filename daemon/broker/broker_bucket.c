@@ -34,7 +34,7 @@ void broker_bucket_check_history(struct broker *b)
 
 	if (b->bucket_check.done || !keys->len || !b->host.ready)
 		return;
-	md = metalog_state(b->host.meta);
+	md = host_metadata(&b->host);
 	tiering = metadata_tiering(md);
 	is_new = !tiering->snapshot_cnt && !tiering->ancestor_cnt && !b->follower &&
 		 !b->host.options->bootstrap;

@@ -48,7 +48,7 @@ struct broker_health {
 static void check_logins(const struct broker *b, struct health *h)
 {
 	if (!broker_is_mount(b) &&
-	    metadata_login_access(metalog_state(b->host.meta)) == LOGINS_UPGRADED &&
+	    metadata_login_access(host_metadata(&b->host)) == LOGINS_UPGRADED &&
 	    (b->streams.has_logins || access_user_at(host_access(&b->host), 0)))
 		health_report(h, HEALTH_LOGINS_OPEN, HEALTH_AT("cluster"), 0,
 			      "as before the upgrade, every login can read each topic whose mode "

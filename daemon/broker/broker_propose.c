@@ -38,7 +38,7 @@ static void add_default_factor(const struct broker *b, struct metadata_cmd *cmd)
 static void drop_idle_resets(struct broker *b, struct metadata_cmd *cmd)
 {
 	const struct metadata_topic *t =
-		metadata_find_topic_id(metalog_state(b->host.meta), cmd->topic_id);
+		metadata_find_topic_id(host_metadata(&b->host), cmd->topic_id);
 	unsigned cnt = 0;
 
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
@@ -102,7 +102,7 @@ static int prepare_tiering(struct broker *b, struct metadata_cmd *cmd,
 			   char ret_message[SENTENCE_MAX])
 {
 	const struct metadata_topic *t =
-		metadata_find_topic_id(metalog_state(b->host.meta), cmd->topic_id);
+		metadata_find_topic_id(host_metadata(&b->host), cmd->topic_id);
 	bool enables = enables_tiering(cmd, t);
 
 	if (enables && !b->host.bucket)
@@ -185,7 +185,7 @@ static uint64_t added_bytes(const struct broker *b, const struct metadata *md,
  * memory did not suffice for that, no broker could start to delete the topic. */
 static int check_memory(struct broker *b, uint64_t added, char ret_message[SENTENCE_MAX])
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	uint64_t max = b->host.memory_bytes / 4 * 3, bytes;
 	const struct metadata_topic *t;
 
@@ -211,7 +211,7 @@ static int64_t time_of(const struct broker *b, const struct metadata_cmd *cmd)
 {
 	const struct metadata_topic *t =
 		cmd->kind == METADATA_PERMS
-			? metadata_find_topic_id(metalog_state(b->host.meta), cmd->topic_id)
+			? metadata_find_topic_id(host_metadata(&b->host), cmd->topic_id)
 			: NULL;
 
 	return t ? perms_time_ms(t->created_ms, b->host.now_ms, cmd->link.is_own) : b->host.now_ms;
@@ -219,7 +219,7 @@ static int64_t time_of(const struct broker *b, const struct metadata_cmd *cmd)
 
 static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[SENTENCE_MAX])
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 
 	if (b->follower)
 		return sentence_fail(ret_message, -EROFS, READ_ONLY_TEXT);
@@ -257,7 +257,7 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion
 
 	trash_prepare(&b->host, cmd);
 	r = prepare(b, cmd, message);
-	added = added_bytes(b, metalog_state(b->host.meta), cmd);
+	added = added_bytes(b, host_metadata(&b->host), cmd);
 	if (!r)
 		r = check_memory(b, added, message);
 	if (!r)
@@ -284,7 +284,7 @@ int broker_check(struct host *host, struct metadata_cmd *cmd, char ret_message[S
 {
 	struct broker *b = broker_of(host);
 	int r = prepare(b, cmd, ret_message);
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 
 	if (!r)
 		r = metadata_check_proposal(md, cmd, ret_message);

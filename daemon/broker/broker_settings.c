@@ -7,7 +7,7 @@
 
 void broker_settings_refresh(struct broker *b)
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	struct config c = b->host.options->config;
 
 	shared_settings_apply(&b->host, false, &c);
@@ -136,7 +136,7 @@ static void put_overrides(const struct broker_overrides *o, uint32_t node, struc
 
 void broker_settings_text(struct broker *b, struct buf *out)
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct metadata_broker *each;
 
 	put_overrides(metadata_find_overrides(md, 0), 0, out);

@@ -17,7 +17,7 @@ static bool is_known(void *ctx, const uint8_t topic_id[16], uint32_t partition)
 	if (!memcmp(topic_id, metalog_topic_id, 16))
 		return true;
 	/* Empty metadata means that the metadata log is lost. */
-	if (!metadata_applied_index(metalog_state(b->host.meta))) {
+	if (!metadata_applied_index(host_metadata(&b->host))) {
 		b->orphans++;
 		return true;
 	}
@@ -27,7 +27,7 @@ static bool is_known(void *ctx, const uint8_t topic_id[16], uint32_t partition)
 static bool is_named(void *ctx, const char *topic, uint8_t ret_id[16])
 {
 	const struct broker *b = ctx;
-	const struct metadata_topic *mt = metadata_find_home(metalog_state(b->host.meta), topic);
+	const struct metadata_topic *mt = metadata_find_home(host_metadata(&b->host), topic);
 	bool is_metalog = !strcmp(topic, METALOG_TOPIC);
 
 	if (mt || is_metalog)
@@ -57,7 +57,7 @@ static void on_unknown(void *ctx, const char *dir)
 		"has no record of its deletion; it is kept until you remove it";
 	struct broker *b = ctx;
 
-	if (!metadata_applied_index(metalog_state(b->host.meta)))
+	if (!metadata_applied_index(host_metadata(&b->host)))
 		return;
 	b->unknown_dir_cnt++;
 	LOG_AT(LOG_WARN, dir, 0, "%s", message);

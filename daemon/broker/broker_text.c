@@ -99,8 +99,7 @@ static int refresh(struct be_topic *t)
 /* -EAGAIN: its logs are not open yet. */
 static int put_status(struct broker *b, struct be_topic *t, const char *prefix, struct buf *out)
 {
-	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(b->host.meta), t->id);
+	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(&b->host), t->id);
 	bool is_placed = b->host.cluster && mt && mt->partitions;
 	/* The name says whether any other topic is internal. */
 	bool shows_internal =
@@ -115,7 +114,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		return r;
 	/* Older brokers do not accept it in a file name, and it makes gateways use new event IDs.
 	 */
-	if (!*prefix && metadata_version(metalog_state(b->host.meta)) >= SINCE_TOPIC_INSTANCE)
+	if (!*prefix && metadata_version(host_metadata(&b->host)) >= SINCE_TOPIC_INSTANCE)
 		snprintf(instance, sizeof(instance), " topic_instance=%016llx",
 			 (unsigned long long)node_ino(
 				 &(struct where){ .kind = NODE_TOPIC, .topic = t }));
@@ -144,10 +143,10 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		if (is_placed)
 			cluster_put_unfit(b->host.cluster, mt, i, out);
 		if (mt && p->is_mirror)
-			buf_printf(out, " mirror=%s",
-				   metadata_find_link_serial(metalog_state(b->host.meta),
-							     mt->mirror->link)
-					   ->name);
+			buf_printf(
+				out, " mirror=%s",
+				metadata_find_link_serial(host_metadata(&b->host), mt->mirror->link)
+					->name);
 		/* Keys may contain spaces, so they end the line. */
 		for (uint32_t k = 0; k < t->hot_key_cnt; k++)
 			buf_printf(out, "%s%s", k ? "," : " unordered=", t->hot_keys[k]);
@@ -174,7 +173,7 @@ static void put_controller(struct broker *b, struct buf *out)
 
 	buf_printf(out, "id=%u term=%llu%s%s", c ? cluster_controller(c) : b->host.options->node,
 		   (unsigned long long)metalog_term(b->host.meta),
-		   metadata_has_new_gateways(metalog_state(b->host.meta)) ? " gateways=new" : "",
+		   metadata_has_new_gateways(host_metadata(&b->host)) ? " gateways=new" : "",
 		   b->host.parts->is_rejoining ? " state=rejoining" : "");
 	if (lagging)
 		buf_printf(out, " lagging=%u", lagging);
@@ -185,7 +184,7 @@ static void put_controller(struct broker *b, struct buf *out)
 		cluster_put_stop(c, out);
 	host_cluster_id_text(&b->host, id);
 	buf_printf(out, " cluster=%s%s", id,
-		   !b->follower && metadata_version(metalog_state(b->host.meta)) < wire_newest()
+		   !b->follower && metadata_version(host_metadata(&b->host)) < wire_newest()
 			   ? " upgrade=unfinalized"
 			   : "");
 	if (blocker)
@@ -212,8 +211,7 @@ static void put_socket(const struct broker *b, struct buf *out)
 
 static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
 {
-	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(b->host.meta), t->id);
+	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(&b->host), t->id);
 	struct topic_config c;
 	bool has_sync;
 
@@ -222,7 +220,7 @@ static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
 	broker_topic_config(b, mt, &c);
 	/* Until the upgrade is finalized, a listing with `sync` could not be written back.
 	 * topic_config_print() omits the inherited value true. */
-	has_sync = metadata_version(metalog_state(b->host.meta)) >= SINCE_SYNC_DEFAULT;
+	has_sync = metadata_version(host_metadata(&b->host)) >= SINCE_SYNC_DEFAULT;
 	c.sync |= !has_sync;
 	topic_config_print(&c, out);
 	if (has_sync && c.sync && !c.set[TOPIC_SYNC])
@@ -232,7 +230,7 @@ static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
 int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf *out)
 {
 	struct broker *b = broker_of(host);
-	struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct metadata_topic *mt;
 	int r = 0;
 

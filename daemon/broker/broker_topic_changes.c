@@ -65,8 +65,7 @@ int be_topic_config(struct host *host, struct be_topic *t, const struct be_calle
 {
 	struct broker *b = broker_of(host);
 	struct metadata_cmd cmd = { .kind = METADATA_CONFIG, .actor = metadata_actor_of(c->uid) };
-	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(b->host.meta), t->id);
+	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(&b->host), t->id);
 	struct topic_config effective;
 	int r;
 

@@ -109,7 +109,7 @@ void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 	/* In a cluster these follow the number of brokers where nobody has set them. */
 	if (!mt->partitions)
 		return;
-	ret->replication_factor = metadata_factor(metalog_state(b->host.meta), mt);
+	ret->replication_factor = metadata_factor(host_metadata(&b->host), mt);
 	ret->min_insync_replicas = metadata_min_insync(mt, 0);
 }
 
@@ -215,7 +215,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->log_config->is_users = !t->internal;
 	t->log_config->is_in_cluster = b->host.cluster;
 	t->log_config->sets_has_batches =
-		metadata_version(metalog_state(b->host.meta)) >= SINCE_HAS_BATCHES;
+		metadata_version(host_metadata(&b->host)) >= SINCE_HAS_BATCHES;
 	t->log_config->awaits_upload = topic_config_uploads(&c);
 	/* The settings may have changed while this broker was down, so nothing is deleted yet. */
 	if (b->host.parts->is_rejoining || t->entry) {
@@ -237,7 +237,7 @@ struct be_topic *broker_topic_add(struct broker *b, const struct metadata_topic 
 
 	set_life(t, mt);
 	snprintf(t->home, sizeof(t->home), "%s", metadata_topic_home(mt));
-	t->is_audit = metadata_is_audit_topic(metalog_state(b->host.meta), mt->id);
+	t->is_audit = metadata_is_audit_topic(host_metadata(&b->host), mt->id);
 	t->internal = t->is_audit || mt->is_internal;
 	t->all = b->host.parts;
 	t->log_config = fund_calloc(1, sizeof(*t->log_config));
@@ -268,13 +268,13 @@ void broker_topics_refresh(struct host *host)
 	struct broker *b = broker_of(host);
 	const struct metadata_topic *mt;
 
-	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(b->host.meta), i)); i++)
+	for (uint32_t i = 0; (mt = metadata_topic_at(host_metadata(&b->host), i)); i++)
 		broker_topic_refresh(b, host_stored_topic(&b->host, mt->id), mt);
 }
 
 void broker_topics_replaced(struct broker *b)
 {
-	struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct metadata_topic *mt;
 
 	broker_settings_refresh(b);
@@ -312,7 +312,7 @@ void broker_topics_replaced(struct broker *b)
 
 void broker_topics_init(struct broker *b)
 {
-	struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 
 	broker_settings_refresh(b);
 	quota_refresh(&b->host);
@@ -327,10 +327,10 @@ void broker_topics_init(struct broker *b)
 
 bool be_requires_append(struct host *host)
 {
-	return metadata_version(metalog_state(host->meta)) >= SINCE_APPEND_ONLY;
+	return metadata_version(host_metadata(host)) >= SINCE_APPEND_ONLY;
 }
 
 bool be_has_deleted_errno(struct host *host)
 {
-	return metadata_version(metalog_state(host->meta)) >= SINCE_DELETED_ERRNO;
+	return metadata_version(host_metadata(host)) >= SINCE_DELETED_ERRNO;
 }

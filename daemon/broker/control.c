@@ -425,7 +425,7 @@ static int raise_features(struct control *c, struct completion *token)
 				c->finalizes ? "finalize" : "features");
 	if (c->finalizes)
 		return cluster_finalize(host, false, token, c->why);
-	if (metadata_has_new_gateways(metalog_state(host->meta)) || c->b->follower ||
+	if (metadata_has_new_gateways(host_metadata(host)) || c->b->follower ||
 	    (host->cluster && !cluster_controller(host->cluster)))
 		return 0;
 	return broker_propose(c->b, &cmd, token, c->why);
@@ -598,21 +598,17 @@ static int do_line(struct control *c, char *line)
 
 static int do_lines(struct control *c, const char *text, size_t len)
 {
-	size_t pos = 0;
 	int err = 0;
 
-	while (!err && pos < len) {
-		const char *nl = memchr(text + pos, '\n', len - pos);
-		size_t line_len = nl ? (size_t)(nl - text) - pos : len - pos;
+	for (struct word rest = { text, len }; !err && rest.len;) {
+		struct word w = word_take_item(&rest, '\n');
 		char line[LINE_MAX_LEN + 1];
 
-		if (line_len > LINE_MAX_LEN || memchr(text + pos, '\0', line_len))
+		if (w.len > LINE_MAX_LEN || memchr(w.text, '\0', w.len))
 			return why_fail(c->why, -EINVAL, "a line must be text of at most %u bytes",
 					LINE_MAX_LEN);
-		memcpy(line, text + pos, line_len);
-		line[line_len] = '\0';
+		snprintf(line, sizeof(line), "%.*s", (int)w.len, w.text);
 		err = do_line(c, line);
-		pos += line_len + 1;
 	}
 	return err;
 }

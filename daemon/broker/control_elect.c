@@ -48,7 +48,7 @@ static void propose(struct ballot *v)
 {
 	struct election *e = v->election;
 	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(e->b->host.meta), v->topic_id);
+		metadata_find_topic_id(host_metadata(&e->b->host), v->topic_id);
 	struct be_why why = { 0 };
 	struct metadata_cmd cmd;
 	int r;
@@ -86,7 +86,7 @@ static void on_applied(struct completion *applied, int err, const struct be_why 
 /* Counts the partitions of t, or of all topics, that need an election. Adds them to e, if given. */
 static size_t find_ballots(struct broker *b, const struct be_topic *t, struct election *e)
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct metadata_topic *mt;
 	struct metadata_cmd cmd;
 	size_t cnt = 0;

@@ -17,7 +17,7 @@
  * their second replica. This is allowed, but the operator should know. */
 static void warn_of_single_replica(struct broker *b, uint32_t leaving)
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct metadata_broker *m;
 	uint32_t cnt = 0, last = 0;
 	char text[200];
@@ -43,7 +43,7 @@ static int rebalance(struct broker *b, const struct control_job *job, struct com
 	struct metadata_cmd cmd = { .kind = METADATA_BALANCE,
 				    .actor = metadata_actor_of(job->uid),
 				    .action = BALANCE_START };
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	uint32_t missing = cluster_missing_broker(md);
 	int r;
 
@@ -67,7 +67,7 @@ static int spread(struct broker *b, uint32_t uid, struct completion *token, stru
 				    .actor = metadata_actor_of(uid),
 				    .action = BALANCE_SHARD };
 
-	if (metadata_is_spread(metalog_state(b->host.meta)))
+	if (metadata_is_spread(host_metadata(&b->host)))
 		return 0;
 	if (!coordinator_can_spread(&b->host))
 		return why_fail(why, -EINVAL, "spread requires that %s has 2 to %u partitions",
@@ -83,7 +83,7 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 				    .node = job->node,
 				    .assign = job->assigns.data,
 				    .assign_cnt = job->assign_cnt };
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct metadata_broker *known = metadata_find_broker(md, job->node);
 	int r;
 
@@ -148,7 +148,7 @@ static bool is_assigned(const struct metadata *md, const struct metadata_partiti
 
 static void put_assigned(struct broker *b, const struct metadata_topic *mt, struct buf *out)
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 
 	for (uint32_t i = 0; i < mt->partition_cnt; i++) {
 		const struct metadata_partition *p = &mt->partitions[i];
@@ -190,7 +190,7 @@ static void put_rebalance(const struct metadata *md, struct buf *out)
 
 void control_jobs(struct broker *b, struct buf *out)
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct metadata_broker *m;
 	const struct metadata_topic *mt;
 

@@ -73,7 +73,7 @@ int control_trim(struct broker *b, uint32_t uid, const struct part_trim *v, unsi
 	int r;
 
 	PRE(cnt && cnt <= UINT16_MAX);
-	if (!metadata_audit(metalog_state(b->host.meta))->is_on)
+	if (!metadata_audit(host_metadata(&b->host))->is_on)
 		return tiering_trim(b->host.tiering, v, cnt, token, why);
 	t = malloc(sizeof(*t) + cnt * sizeof(*v));
 	if (!t)

@@ -58,7 +58,7 @@ void key_guard_tick(struct broker *b)
 	if (!b->key_guard_ms || !b->host.ready || !timers_is_due(&b->host.timers, b->key_guard_ms))
 		return;
 	b->key_guard_ms = 0;
-	for (uint32_t i = 0; (mt = metadata_topic_at(metalog_state(b->host.meta), i)); i++) {
+	for (uint32_t i = 0; (mt = metadata_topic_at(host_metadata(&b->host), i)); i++) {
 		const struct be_topic *t = host_stored_topic(&b->host, mt->id);
 
 		if (!t || !t->has_stray_key)

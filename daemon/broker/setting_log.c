@@ -9,7 +9,7 @@
 /* Appends the resource's settings as name=value lines, and writes its name for the log. */
 static void list_settings(struct broker *b, struct buf *out, char ret_path[PATH_LEN])
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct setting_log *c = &b->setting_log;
 
 	if (c->kind == METADATA_CONFIG) {
@@ -71,7 +71,7 @@ void setting_log_on_applying(void *ctx, const void *data, size_t len)
 	memcpy(c->id, cmd.kind == METADATA_CONFIG ? cmd.topic_id : cmd.group_id, 16);
 	c->number = cmd.kind == METADATA_LINK ? cmd.link.serial : cmd.node;
 	c->old = b->host.topic_defaults;
-	t = metadata_find_topic_id(metalog_state(b->host.meta), cmd.topic_id);
+	t = metadata_find_topic_id(host_metadata(&b->host), cmd.topic_id);
 	if (t)
 		broker_topic_config(b, t, &c->old);
 	buf_fini(&c->before);
@@ -135,7 +135,7 @@ void setting_log_on_applied(struct broker *b, const struct metadata_result *res)
 
 void setting_log_forecast(struct broker *b)
 {
-	const struct metadata *md = metalog_state(b->host.meta);
+	const struct metadata *md = host_metadata(&b->host);
 	const struct setting_log *c = &b->setting_log;
 	const struct metadata_topic *t;
 

@@ -8,7 +8,7 @@
 static bool is_shared(const struct host *host)
 {
 	return host->cluster &&
-	       metadata_version(metalog_state(host->meta)) >= SINCE_METADATA_STATIC_SETTINGS;
+	       metadata_version(host_metadata(host)) >= SINCE_METADATA_STATIC_SETTINGS;
 }
 
 /* ---- Reporting ---- */
@@ -31,8 +31,7 @@ void shared_settings_report(struct shared_settings *s)
 {
 	struct host *host = s->host;
 	struct metadata_cmd cmd = { .kind = METADATA_STATIC_SETTINGS, .node = host->options->node };
-	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(host->meta), cmd.node);
+	const struct metadata_broker *self = metadata_find_broker(host_metadata(host), cmd.node);
 
 	if (s->is_reporting || !is_shared(host) || !self || self->duty > DUTY_DRAINS)
 		return;
@@ -65,7 +64,7 @@ void shared_settings_fini(struct shared_settings *s)
 
 void shared_settings_apply(const struct host *host, bool is_dynamic, struct config *c)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	struct broker_overrides own, shared, present;
 
 	if (!host->cluster)
@@ -119,7 +118,7 @@ void shared_settings_log(const struct host *host, const struct config *before)
 
 void shared_settings_health(const struct host *host, struct health *h)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct broker_overrides *dynamic = metadata_find_overrides(md, host->options->node);
 	struct broker_overrides own, actual;
 	uint64_t given = config_shared(&host->options->config, &own), ignored;
@@ -148,7 +147,7 @@ void shared_settings_health(const struct host *host, struct health *h)
 
 void shared_settings_text(const struct host *host, struct buf *out)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct broker_overrides *dynamic = metadata_find_overrides(md, 0);
 	const struct metadata_broker *b;
 	struct broker_overrides actual;

@@ -89,7 +89,7 @@ static bool admit(void *ctx, const struct net_self *peer, char ret_sentence[SENT
 		snprintf(ret_sentence, SENTENCE_MAX,
 			 "another mount with the same name is already connected");
 	else if (c->host && c->host->meta &&
-		 peer->version < metadata_version(metalog_state(c->host->meta)))
+		 peer->version < metadata_version(host_metadata(c->host)))
 		snprintf(ret_sentence, SENTENCE_MAX,
 			 "the cluster's upgrade is finalized: install the newer release");
 	else if (peer->node == c->self.node || !peer->node)
@@ -224,7 +224,7 @@ static void send_peer_addresses(struct cluster *c, uint32_t node)
  * accepts this notice only from brokers. */
 static void notify_removed(struct cluster *c, uint32_t node)
 {
-	const struct metadata *md = c->host && c->host->meta ? metalog_state(c->host->meta) : NULL;
+	const struct metadata *md = c->host && c->host->meta ? host_metadata(c->host) : NULL;
 	const struct metadata_broker *known = md ? metadata_find_broker(md, node) : NULL;
 
 	if (is_mount(c) || !known || known->duty != DUTY_REMOVED ||
@@ -396,7 +396,7 @@ static void on_message(struct cluster *c, struct peer *p, const struct net_event
 
 static void on_peer_refused(struct cluster *c, struct peer *p, const char *sentence)
 {
-	const struct metadata *md = c->host && c->host->meta ? metalog_state(c->host->meta) : NULL;
+	const struct metadata *md = c->host && c->host->meta ? host_metadata(c->host) : NULL;
 
 	snprintf(p->refused, sizeof(p->refused), "%s", sentence);
 	if (md && places_is_taken(md, p->node, p->address) && add_peer(c, p->node, "", &p))
@@ -605,7 +605,7 @@ int cluster_register(struct cluster *c)
 	struct host *host = c->host;
 	struct metadata_cmd cmd = { .kind = METADATA_JOIN, .node = c->self.node };
 	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(host->meta), c->self.node);
+		metadata_find_broker(host_metadata(host), c->self.node);
 	char sentence[SENTENCE_MAX];
 	int r;
 
@@ -621,7 +621,7 @@ int cluster_register(struct cluster *c)
 	memcpy(cmd.directory_id, c->self.directory_id, 16);
 	snprintf(cmd.address, sizeof(cmd.address), "%s", c->o->listen);
 	snprintf(cmd.rack, sizeof(cmd.rack), "%s", c->o->rack);
-	cmd.defaults_to_producer = c->founds && !metadata_is_cluster(metalog_state(host->meta));
+	cmd.defaults_to_producer = c->founds && !metadata_is_cluster(host_metadata(host));
 	r = metalog_propose(host->meta, &cmd, host->now_ms, &c->registered, sentence);
 	/* Retry later after a failure, because a full disk may get space again. */
 	c->is_unregistered = r && r != -EINPROGRESS;
@@ -642,7 +642,7 @@ bool cluster_is_formed(const struct cluster *c)
 static void send_heartbeat(struct cluster *c, bool is_leaving)
 {
 	uint32_t node = quorum_controller(c->host->meta);
-	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
+	uint64_t applied = metadata_applied_index(host_metadata(c->host));
 	struct wire_session s = { .incarnation = c->host->incarnation,
 				  .applied = applied,
 				  .is_leaving = is_leaving };
@@ -664,7 +664,7 @@ static void send_heartbeat(struct cluster *c, bool is_leaving)
 static bool has_to_register(const struct cluster *c)
 {
 	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(c->host->meta), c->self.node);
+		metadata_find_broker(host_metadata(c->host), c->self.node);
 
 	return c->host->parts->has_lost || c->host->parts->has_torn_log ||
 	       (self && self->duty != DUTY_REMOVED &&
@@ -676,7 +676,7 @@ static bool has_to_register(const struct cluster *c)
  * the metadata must catch up first, because the broker may have been added again. */
 static bool is_dismissed(const struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_broker *self = metadata_find_broker(md, c->self.node);
 	const struct raft_members *m = metadata_members(md);
 
@@ -693,7 +693,7 @@ static bool is_dismissed(const struct cluster *c)
 static void check_removed(struct cluster *c)
 {
 	bool is_notified =
-		c->removed && c->removed >= metadata_applied_index(metalog_state(c->host->meta));
+		c->removed && c->removed >= metadata_applied_index(host_metadata(c->host));
 
 	if (!is_notified && !is_dismissed(c))
 		return;

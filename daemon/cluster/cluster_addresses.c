@@ -35,9 +35,8 @@ bool places_is_taken(const struct metadata *md, uint32_t node, const char *addre
 void places_on_met(const struct cluster *c, struct peer *p)
 {
 	const struct metadata_broker *b =
-		c->host && c->host->meta
-			? metadata_find_broker(metalog_state(c->host->meta), p->node)
-			: NULL;
+		c->host && c->host->meta ? metadata_find_broker(host_metadata(c->host), p->node)
+					 : NULL;
 
 	if (b && !strcmp(p->address, p->other))
 		p->other_for = b->incarnation;
@@ -45,7 +44,7 @@ void places_on_met(const struct cluster *c, struct peer *p)
 
 void places_on_told(struct cluster *c, struct peer *from, const struct wire_message *m)
 {
-	const struct metadata *md = c->host && c->host->meta ? metalog_state(c->host->meta) : NULL;
+	const struct metadata *md = c->host && c->host->meta ? host_metadata(c->host) : NULL;
 	const struct metadata_broker *known = md ? metadata_find_broker(md, m->peer) : NULL;
 	char address[ADDRESS_LEN];
 
@@ -74,7 +73,7 @@ void places_on_message(const struct cluster *c, struct peer *from)
 
 	if (from->is_met || !from->has_announced || !c->host || !c->host->meta)
 		return;
-	b = metadata_find_broker(metalog_state(c->host->meta), from->node);
+	b = metadata_find_broker(host_metadata(c->host), from->node);
 	if (b)
 		from->other_for = b->incarnation;
 }
@@ -122,7 +121,7 @@ static const char *choose_address(const struct cluster *c, const struct peer *p,
 
 void places_step(struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_broker *b;
 	struct peer *p;
 

@@ -26,7 +26,7 @@ static bool is_enabled(const struct cluster *c, const struct peer *p)
 		return false;
 	if (setting != COMPRESS_BETWEEN_RACKS)
 		return true;
-	b = *c->o->rack ? metadata_find_broker(metalog_state(c->host->meta), p->node) : NULL;
+	b = *c->o->rack ? metadata_find_broker(host_metadata(c->host), p->node) : NULL;
 	return b && *b->rack && strcmp(b->rack, c->o->rack) != 0;
 }
 

@@ -45,7 +45,7 @@ static const char *session_end_reason(const struct cluster *c, const struct meta
 
 static void end_sessions(struct cluster *c)
 {
-	struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_broker *b;
 
 	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++) {
@@ -115,7 +115,7 @@ static bool choose_survivor(const struct cluster *c, const struct metadata_topic
 	if (mp->flush != METADATA_FLUSH_COMPLETE &&
 	    (!mt->is_internal || delay_ms < 0 || c->mono_ms - all->since_ms < delay_ms))
 		return false;
-	survivors.in_sync = metadata_survivors(metalog_state(c->host->meta), mp);
+	survivors.in_sync = metadata_survivors(host_metadata(c->host), mp);
 	return choose_longest_log(&survivors, all, ret_node);
 }
 
@@ -162,7 +162,7 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 		   const struct wire_claim *claim)
 {
 	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(c->host->meta), p->topic->id);
+		metadata_find_topic_id(host_metadata(c->host), p->topic->id);
 	const struct metadata_partition *mp =
 		mt && mt->partitions ? &mt->partitions[p->number] : NULL;
 	struct metadata_cmd cmd = { .kind = METADATA_LEAD, .partition = p->number };
@@ -215,7 +215,7 @@ static bool can_lead(struct cluster *c, const struct metadata_topic *mt, uint32_
 		     uint32_t node)
 {
 	const struct metadata_partition *mp = &mt->partitions[number];
-	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
+	const struct metadata_broker *b = metadata_find_broker(host_metadata(c->host), node);
 	bool is_steady_now = is_steady(c, b);
 
 	if (!b->is_live || !(metadata_replica(mp, node) & mp->in_sync & ~mp->marked))
@@ -286,7 +286,7 @@ static unsigned unfitness(const struct cluster *c, const struct metadata_topic *
 static bool can_lead_all(struct cluster *c, const struct metadata_topic *mt, uint32_t node,
 			 bool is_urgent, uint32_t *ret_led)
 {
-	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
+	const struct metadata_broker *b = metadata_find_broker(host_metadata(c->host), node);
 
 	*ret_led = 0;
 	for (uint32_t k = 0; k < mt->partition_cnt; k++) {
@@ -322,7 +322,7 @@ static uint32_t common_leader(struct cluster *c, const struct metadata_topic *mt
 		if ((own > current && may_stay) || !can_lead_all(c, mt, node, own < current, &led))
 			continue;
 		rank = 2 * own + (led < mt->partition_cnt &&
-				  (own || is_catching_up(metalog_state(c->host->meta), node)));
+				  (own || is_catching_up(host_metadata(c->host), node)));
 		if (rank < best_rank) {
 			best = node;
 			best_rank = rank;
@@ -355,12 +355,11 @@ static uint32_t wanted_leader(const struct cluster *c, const struct metadata_top
 {
 	const struct metadata_partition *mp = &mt->partitions[number];
 	bool is_automatic = c->o->config.auto_leader_rebalance || mt->is_internal ||
-			    metadata_balance(metalog_state(c->host->meta))->run;
+			    metadata_balance(host_metadata(c->host))->run;
 
 	if (!is_automatic && (!mp->leaving || !(metadata_replica(mp, mp->leader) & mp->leaving)))
 		return 0;
-	return writing_coordinator(metalog_state(c->host->meta), mt, number)
-		       ?: metadata_preferred(mp);
+	return writing_coordinator(host_metadata(c->host), mt, number) ?: metadata_preferred(mp);
 }
 
 /* The node that a partition with its own leader should move to now; 0: none. */
@@ -388,7 +387,7 @@ static uint32_t next_leader(struct cluster *c, const struct metadata_topic *mt, 
 /* Proposes at most ELECTIONS_MAX elections, and the next ones when those are applied. */
 static void rebalance_leaders(struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_topic *mt;
 	unsigned cnt = 0;
 
@@ -414,7 +413,7 @@ static void rebalance_leaders(struct cluster *c)
 
 static void broadcast_applied(struct cluster *c)
 {
-	struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	struct wire_everywhere e = { .term = raft_term(quorum_raft(c->host->meta)),
 				     .applied = metadata_applied_index(md) };
 	const struct metadata_broker *b;

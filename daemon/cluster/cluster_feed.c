@@ -67,7 +67,7 @@ void feed_on_report(struct cluster *c, struct peer *p, const struct raft_message
 static void feed(struct cluster *c, struct peer *p, bool is_voter)
 {
 	struct feeding *f = &p->feeding;
-	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
+	uint64_t applied = metadata_applied_index(host_metadata(c->host));
 	bool is_due = c->mono_ms - f->sent_ms >= MAX(c->o->config.session_timeout_ms / 20, 10);
 
 	if (c->mono_ms - f->asked_ms >= follower_idle_ms(c) || (!is_due && f->told >= applied))

@@ -51,7 +51,7 @@ void cluster_forward(struct host *host, uint32_t node, const struct forwarded *h
 
 bool cluster_is_live(struct host *host, uint32_t node)
 {
-	const struct metadata_broker *m = metadata_find_broker(metalog_state(host->meta), node);
+	const struct metadata_broker *m = metadata_find_broker(host_metadata(host), node);
 
 	/* A disconnected mount is removed from the peers after the session timeout. */
 	if (net_is_mount(node))

@@ -39,14 +39,14 @@ void cluster_health_list_others(const struct cluster *c, struct health_nodes *re
 	const struct metadata_broker *b;
 
 	ret->cnt = 0;
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++)
+	for (uint32_t i = 0; (b = metadata_broker_at(host_metadata(c->host), i)); i++)
 		if (b->duty != DUTY_REMOVED && b->node != c->self.node)
 			ret->v[ret->cnt++] = b->node;
 }
 
 bool cluster_health_is_expected(const struct cluster *c, uint32_t node)
 {
-	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
+	const struct metadata_broker *b = metadata_find_broker(host_metadata(c->host), node);
 
 	return b && cluster_is_up(c, b);
 }
@@ -82,7 +82,7 @@ uint32_t cluster_health_restarting(const struct cluster *c)
 	if (!last)
 		return 0;
 	/* If it fails again after its return, that was not planned. */
-	b = metadata_find_broker(metalog_state(c->host->meta), last->node);
+	b = metadata_find_broker(host_metadata(c->host), last->node);
 	return b && (b->incarnation == last->stopping || b->is_live) ? b->node : 0;
 }
 
@@ -301,7 +301,7 @@ static void check_stop(const struct cluster *c, const struct absences *absent, s
 void cluster_health(struct cluster *c, const struct health_nodes *unheard,
 		    const struct health_nodes *restarting, struct health *h)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_broker *b;
 	const struct metadata_topic *mt;
 	uint32_t announced = cluster_health_restarting(c);

@@ -39,7 +39,7 @@ static int64_t heartbeat_ms(const struct cluster *c)
 
 static bool is_large(const struct cluster *c)
 {
-	return metadata_broker_at(metalog_state(c->host->meta), SMALL_CLUSTER);
+	return metadata_broker_at(host_metadata(c->host), SMALL_CLUSTER);
 }
 
 static int64_t interval_ms(const struct cluster *c, const struct peer *p)
@@ -48,7 +48,7 @@ static int64_t interval_ms(const struct cluster *c, const struct peer *p)
 
 	if (!is_large(c) || cluster_votes(c, &c->self) || cluster_votes(c, &p->self))
 		return heartbeat_ms(c);
-	while (metadata_broker_at(metalog_state(c->host->meta), factor * SMALL_CLUSTER))
+	while (metadata_broker_at(host_metadata(c->host), factor * SMALL_CLUSTER))
 		factor++;
 	return factor * heartbeat_ms(c);
 }
@@ -120,7 +120,7 @@ static void take_clock(const struct cluster *c, struct peer *p, int64_t skew_ms)
 /* The last clock of a broker that is down still counts, because it advances with mono_ms. */
 static void share_clocks(const struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	struct store_clocks others = { CLOCKS_NONE };
 	int64_t skews[METADATA_BROKER_MAX];
 	unsigned cnt = 0, other_cnt = 0;

@@ -23,8 +23,7 @@ static unsigned voters(const struct raft_members *m)
 
 bool members_is_duplicate(struct cluster *c, const struct peer *p)
 {
-	const struct metadata_broker *b =
-		metadata_find_broker(metalog_state(c->host->meta), p->node);
+	const struct metadata_broker *b = metadata_find_broker(host_metadata(c->host), p->node);
 	/* The address that the peer has announced replaces p->address only in places_step(). */
 	bool has_announced = b && p->other_for && p->other_for == b->incarnation;
 
@@ -41,8 +40,7 @@ bool members_is_duplicate(struct cluster *c, const struct peer *p)
 /* Whether the peer should be a Raft member. */
 static bool belongs(const struct cluster *c, const struct peer *p)
 {
-	const struct metadata_broker *b =
-		metadata_find_broker(metalog_state(c->host->meta), p->node);
+	const struct metadata_broker *b = metadata_find_broker(host_metadata(c->host), p->node);
 
 	return b ? b->duty != DUTY_REMOVED : p->is_listed;
 }
@@ -50,7 +48,7 @@ static bool belongs(const struct cluster *c, const struct peer *p)
 bool members_has_founder(const struct cluster *c)
 {
 	/* A restarted controller knows its quorum before it has applied the metadata. */
-	return metadata_is_cluster(metalog_state(c->host->meta)) ||
+	return metadata_is_cluster(host_metadata(c->host)) ||
 	       raft_members(quorum_raft(c->host->meta))->cnt > 1;
 }
 
@@ -91,7 +89,7 @@ static bool is_heard(struct cluster *c, uint32_t node)
  * of that, and is then dropped. Returns whether m has changed. */
 static bool dismiss(struct cluster *c, struct raft_members *m)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 
 	for (unsigned i = 0; i < m->cnt; i++) {
 		uint32_t node = quorum_node(m->v[i].id);
@@ -113,7 +111,7 @@ static bool dismiss(struct cluster *c, struct raft_members *m)
 
 static const struct metadata_broker *broker_of(const struct cluster *c, uint32_t node)
 {
-	return metadata_find_broker(metalog_state(c->host->meta), node);
+	return metadata_find_broker(host_metadata(c->host), node);
 }
 
 /* How much two brokers have in common. A rack holds whole hosts, so it outweighs all of them. */
@@ -191,7 +189,7 @@ static uint32_t find_replacement(struct cluster *c, const struct raft_members *m
 	if (voters(m) != CLUSTER_VOTERS || c->mono_ms < c->voter_search_ms ||
 	    most_crowded(c, m) == m->cnt)
 		return 0;
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
+	for (uint32_t i = 0; (b = metadata_broker_at(host_metadata(c->host), i)); i++) {
 		const struct peer *p = cluster_peer(c, b->node);
 		unsigned gain;
 
@@ -270,7 +268,7 @@ static bool demote_surplus(const struct cluster *c, struct raft_members *m)
 static bool restore_own_vote(const struct cluster *c, struct raft_members *m)
 {
 	const struct metadata_broker *b =
-		metadata_find_broker(metalog_state(c->host->meta), c->self.node);
+		metadata_find_broker(host_metadata(c->host), c->self.node);
 
 	if (!b || b->duty == DUTY_REMOVED)
 		return false;

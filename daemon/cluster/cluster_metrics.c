@@ -54,7 +54,7 @@ static bool lags(const struct metadata_partition *mp, uint32_t node, unsigned fa
 
 unsigned cluster_lagging_cnt(const struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_topic *t;
 	unsigned cnt = 0;
 
@@ -120,7 +120,7 @@ static void put_brokers(struct cluster *c, struct buf *out)
 	const struct metadata_broker *b;
 	unsigned up = 0, down = 0, connected = 0, relayed = 0;
 
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
+	for (uint32_t i = 0; (b = metadata_broker_at(host_metadata(c->host), i)); i++) {
 		up += cluster_is_up(c, b);
 		down += !cluster_is_up(c, b) && b->duty != DUTY_REMOVED;
 	}
@@ -144,7 +144,7 @@ static void put_brokers(struct cluster *c, struct buf *out)
 		       cluster_common_version(c));
 	metrics_number(out, "topicfs_finalized_wire_version", "gauge", "",
 		       "The wire version whose formats the cluster may write.",
-		       metadata_version(metalog_state(c->host->meta)));
+		       metadata_version(host_metadata(c->host)));
 	metrics_number(out, "topicfs_sessions_lost", "counter", "",
 		       "Times that this broker, as the controller, declared a broker dead.",
 		       c->sessions_lost);
@@ -152,7 +152,7 @@ static void put_brokers(struct cluster *c, struct buf *out)
 
 static void put_metadata(struct cluster *c, struct buf *out)
 {
-	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
+	uint64_t applied = metadata_applied_index(host_metadata(c->host));
 
 	metrics_number(out, "topicfs_active_controller", "gauge", "",
 		       "1 if this broker is the controller.", quorum_leads(c->host->meta));
@@ -217,7 +217,7 @@ const char *cluster_refusal(struct cluster *c, uint32_t node)
 /* The address of a broker that went down recently is listed too. Clients try it, then others. */
 const struct kafka_place *cluster_gateway(struct cluster *c, uint32_t node, bool *ret_is_down)
 {
-	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
+	const struct metadata_broker *b = metadata_find_broker(host_metadata(c->host), node);
 	const struct peer *p = cluster_peer(c, node);
 	/* A broker that is cut off keeps the others' addresses, so that clients can leave it. */
 	int64_t heard_ms = c->host->parts->has_no_quorum ? c->controller_ms : c->mono_ms;
@@ -255,7 +255,7 @@ void cluster_brokers(struct cluster *c, struct buf *out)
 {
 	const struct metadata_broker *b;
 
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++)
+	for (uint32_t i = 0; (b = metadata_broker_at(host_metadata(c->host), i)); i++)
 		if (b->duty != DUTY_REMOVED)
 			put_broker(c, b, out);
 }

@@ -104,12 +104,12 @@ static bool apply_own_log(struct cluster *c)
 	const struct raft_entry *e = raft_entry_at(raft, stable);
 
 	return (!e || quorum_restore(c->host->meta, stable, e->term)) &&
-	       metadata_applied_index(metalog_state(c->host->meta)) >= raft_last_index(raft);
+	       metadata_applied_index(host_metadata(c->host)) >= raft_last_index(raft);
 }
 
 static bool is_raised(const struct cluster *c)
 {
-	return metadata_version(metalog_state(c->host->meta)) >= WIRE_OLDEST;
+	return metadata_version(host_metadata(c->host)) >= WIRE_OLDEST;
 }
 
 static void set_ready(struct cluster *c)
@@ -133,7 +133,7 @@ bool mounts_start_without_quorum(struct cluster *c)
 
 void mounts_step(struct cluster *c)
 {
-	uint64_t applied = metadata_applied_index(metalog_state(c->host->meta));
+	uint64_t applied = metadata_applied_index(host_metadata(c->host));
 
 	if (!is_mount(c)) {
 		forget_parted(c);

@@ -80,7 +80,7 @@ static void send_log_end(void *ctx, struct be_partition *p, int32_t last_epoch, 
 {
 	struct cluster *c = cluster_of(ctx);
 	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(c->host->meta), p->topic->id);
+		metadata_find_topic_id(host_metadata(c->host), p->topic->id);
 	uint32_t node = quorum_controller(c->host->meta);
 	struct wire_claim claim = { .last_epoch = last_epoch, .end = end };
 
@@ -182,7 +182,7 @@ static void broadcast_progress(struct cluster *c, struct be_partition *p,
 
 void parts_tell_moves(struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_topic *mt;
 
 	if (c->mono_ms - c->moves_ms < MOVES_MS || c->no_moves_index == metadata_applied_index(md))
@@ -379,7 +379,7 @@ static bool is_outdated(const struct host *host)
 static bool get_placement(void *ctx, const struct be_partition *p, struct replica_set *ret)
 {
 	const struct host *host = ctx;
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct metadata_topic *mt = metadata_find_topic_id(md, p->topic->id);
 
 	if (!mt || !mt->partitions || is_outdated(host))
@@ -414,7 +414,7 @@ void cluster_part_events(struct part_events *events)
 
 static void place(struct cluster *c, struct be_topic *t, uint32_t first, uint32_t end)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_topic *mt = metadata_find_topic_id(md, t->id);
 
 	for (uint32_t i = first; mt && mt->partitions && i < end; i++) {
@@ -440,7 +440,7 @@ static void place(struct cluster *c, struct be_topic *t, uint32_t first, uint32_
 void cluster_on_everywhere(struct cluster *c, uint64_t index)
 {
 	quorum_on_everywhere(c->host->meta, index);
-	if (index >= metadata_applied_index(metalog_state(c->host->meta)))
+	if (index >= metadata_applied_index(host_metadata(c->host)))
 		parts_on_everywhere(c->host->parts);
 }
 

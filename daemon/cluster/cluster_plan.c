@@ -43,7 +43,7 @@ uint64_t plan_hash_brokers(const struct metadata *md)
 /* Returns false if the sizes are not known yet. */
 static bool put_sizes(struct cluster *c, struct buf *out)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_topic *mt;
 
 	if (!c->host->ready || !list_is_empty(&c->host->parts->unasked))
@@ -114,7 +114,7 @@ void plan_on_message(struct cluster *c, uint32_t node, const struct wire_message
 
 int plan_begin(struct cluster *c, struct planning *p)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_broker *b;
 	int err;
 
@@ -231,7 +231,7 @@ void cluster_put_plan(const struct cluster *c, struct buf *out)
 
 void dry_run_step(struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	struct dry_run *d = &c->dry_run;
 	struct completion *token = d->token;
 	struct be_why why;

@@ -169,7 +169,7 @@ static bool follow_metadata(struct cluster *c, const struct metadata *md)
 
 void rebalance_step(struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	struct rebalance *r = &c->rebalance;
 
 	if (!c->leads)

@@ -19,7 +19,7 @@
 static bool was_member(const struct cluster *c)
 {
 	return quorum_has_node(raft_members(quorum_raft(c->host->meta)), c->self.node) ||
-	       metadata_find_broker(metalog_state(c->host->meta), c->self.node);
+	       metadata_find_broker(host_metadata(c->host), c->self.node);
 }
 
 /* Logs once why startup is waiting. */
@@ -105,7 +105,7 @@ bool cluster_is_cut_off(const struct host *host, const struct be_partition *p)
 
 	if (!cluster_is_isolated(host))
 		return false;
-	t = metadata_find_topic_id(metalog_state(host->meta), p->topic->id);
+	t = metadata_find_topic_id(host_metadata(host), p->topic->id);
 	if (!t || !t->partitions || p->number >= t->partition_cnt)
 		return false;
 	mp = &t->partitions[p->number];
@@ -149,9 +149,9 @@ bool cluster_start_without_quorum(struct cluster *c)
 	    !quorum_restore(host->meta, index, term))
 		return false;
 	/* The entries are applied in the next step. */
-	self = metadata_find_broker(metalog_state(host->meta), c->self.node);
-	if (metadata_applied_index(metalog_state(host->meta)) < index || !self ||
-	    self->duty == DUTY_REMOVED || metadata_version(metalog_state(host->meta)) < WIRE_OLDEST)
+	self = metadata_find_broker(host_metadata(host), c->self.node);
+	if (metadata_applied_index(host_metadata(host)) < index || !self ||
+	    self->duty == DUTY_REMOVED || metadata_version(host_metadata(host)) < WIRE_OLDEST)
 		return false;
 	LOG_AT(LOG_WARN, "cluster", 0,
 	       "no quorum: serving reads below the saved high watermarks until this broker "
@@ -178,7 +178,7 @@ static void finish_rejoin(struct host *host)
 void rejoin_step(struct cluster *c)
 {
 	struct host *host = c->host;
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 
 	check_quorum(c);
 	warn_waiting(c);

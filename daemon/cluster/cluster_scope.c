@@ -31,7 +31,7 @@ static bool may_use_topic(struct cluster *c, const struct id_scope *scope, const
 	struct scope_verdict key = {
 		.scope_hash = hash_xxh3(scope, sizeof(*scope)),
 		.serial = t->serial,
-		.generation = metadata_generation(metalog_state(c->host->meta)),
+		.generation = metadata_generation(host_metadata(c->host)),
 		.op = (uint8_t)op,
 	};
 	struct scope_verdict *v = &c->verdicts[(key.scope_hash + key.serial * ACL_OP_END + op) %
@@ -42,7 +42,7 @@ static bool may_use_topic(struct cluster *c, const struct id_scope *scope, const
 	if (v->scope_hash != key.scope_hash || v->serial != key.serial ||
 	    v->generation != key.generation || v->op != key.op) {
 		*v = key;
-		on.frozen = metadata_frozen(metalog_state(c->host->meta), ACL_TOPIC, t->id);
+		on.frozen = metadata_frozen(host_metadata(c->host), ACL_TOPIC, t->id);
 		v->is_allowed = scope_allows(host_access(c->host), scope, NULL, &on, op, want);
 	}
 	return v->is_allowed;
@@ -82,7 +82,7 @@ static bool restrict_partition(struct cluster *c, const struct id_scope *scope,
 static bool take_over_creation(struct cluster *c, struct metadata_cmd *cmd)
 {
 	const struct be_topic *offsets = host_topic_find(c->host, OFFSETS_TOPIC);
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	enum topic_role role = metadata_role_of_command(cmd);
 	struct metadata_cmd own;
 	uint32_t cnt = 0;
@@ -120,7 +120,7 @@ static bool is_brokers(const struct metadata *md, const struct metadata_origin *
 static bool restrict_proposal(struct cluster *c, const struct id_scope *scope,
 			      struct wire_message *m)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	struct metadata_cmd cmd;
 
 	if (!quorum_leads(c->host->meta) || metadata_cmd_decode(m->data, m->len, &cmd) ||

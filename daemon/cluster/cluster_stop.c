@@ -53,7 +53,7 @@ void cluster_announce_reload(struct cluster *c)
 void stop_on_message(struct cluster *c, struct peer *p, const struct wire_stop *m)
 {
 	const struct metadata_broker *b =
-		c->host ? metadata_find_broker(metalog_state(c->host->meta), p->node) : NULL;
+		c->host ? metadata_find_broker(host_metadata(c->host), p->node) : NULL;
 
 	if (b && (m->intent == WIRE_GOES || m->intent == WIRE_RELOADS)) {
 		p->is_reloading = m->intent == WIRE_RELOADS;
@@ -75,7 +75,7 @@ void stop_on_message(struct cluster *c, struct peer *p, const struct wire_stop *
 /* Whether another broker will keep running. */
 static bool stays(const struct cluster *c, uint32_t node, bool needs_reply)
 {
-	const struct metadata_broker *b = metadata_find_broker(metalog_state(c->host->meta), node);
+	const struct metadata_broker *b = metadata_find_broker(host_metadata(c->host), node);
 	const struct peer *p = cluster_peer(c, node);
 
 	if (node == c->self.node || !b || !b->is_live || !p || !cluster_is_reachable(c, node))
@@ -89,7 +89,7 @@ static bool stays(const struct cluster *c, uint32_t node, bool needs_reply)
 /* If these two return false, *ret_node is a broker that is missing. */
 static bool keeps_quorum(const struct cluster *c, bool needs_reply, uint32_t *ret_node)
 {
-	const struct raft_members *m = metadata_members(metalog_state(c->host->meta));
+	const struct raft_members *m = metadata_members(host_metadata(c->host));
 	unsigned voters = 0, staying = 0;
 	bool votes = false;
 
@@ -111,7 +111,7 @@ static bool keeps_partition(const struct cluster *c, const struct metadata_topic
 			    uint32_t number, bool needs_reply, uint32_t *ret_node)
 {
 	const struct metadata_partition *mp = &t->partitions[number];
-	unsigned factor = MIN(metadata_factor(metalog_state(c->host->meta), t), mp->replica_cnt);
+	unsigned factor = MIN(metadata_factor(host_metadata(c->host), t), mp->replica_cnt);
 	unsigned sound = mp->in_sync & ~mp->marked, staying = 0;
 	bool is_in_sync = false;
 
@@ -140,7 +140,7 @@ static enum stop_state find_obstacle(const struct cluster *c, bool needs_reply, 
 			 *ret_node);
 		return STOP_NEEDS_QUORUM;
 	}
-	for (uint32_t i = 0; (t = metadata_live_topic_at(metalog_state(c->host->meta), i)); i++) {
+	for (uint32_t i = 0; (t = metadata_live_topic_at(host_metadata(c->host), i)); i++) {
 		for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++) {
 			if (keeps_partition(c, t, k, needs_reply, ret_node))
 				continue;
@@ -158,7 +158,7 @@ static bool are_all_stopping(const struct cluster *c)
 {
 	const struct metadata_broker *b;
 
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++) {
+	for (uint32_t i = 0; (b = metadata_broker_at(host_metadata(c->host), i)); i++) {
 		const struct peer *p = cluster_peer(c, b->node);
 
 		if (b->is_live && b->node != c->self.node && (!p || p->stop_intent == WIRE_STAYS))

@@ -22,7 +22,7 @@ static int64_t rate_of(const struct cluster *c, uint32_t node, unsigned idx, int
 
 	for (unsigned i = 0; i < ARRAY_CNT(scopes); i++) {
 		const struct broker_overrides *o =
-			metadata_find_overrides(metalog_state(c->host->meta), scopes[i]);
+			metadata_find_overrides(host_metadata(c->host), scopes[i]);
 
 		if (o && o->set >> idx & 1)
 			rate = o->values[idx];
@@ -57,7 +57,7 @@ static void count_partition(struct cluster *c, const struct metadata_partition *
 
 static void count_moves(struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_topic *mt;
 
 	if (c->moves_counted_index == metadata_applied_index(md) ||

@@ -20,7 +20,7 @@ unsigned cluster_peer_version(const struct cluster *c, uint32_t node)
 	const struct peer *p = cluster_peer(c, node);
 
 	return p && p->self.version ? MIN(c->self.version, p->self.version)
-				    : metadata_version(metalog_state(c->host->meta));
+				    : metadata_version(host_metadata(c->host));
 }
 
 unsigned cluster_common_version(const struct cluster *c)
@@ -28,7 +28,7 @@ unsigned cluster_common_version(const struct cluster *c)
 	const struct metadata_broker *b;
 	unsigned version = c->self.version;
 
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(c->host->meta), i)); i++)
+	for (uint32_t i = 0; (b = metadata_broker_at(host_metadata(c->host), i)); i++)
 		if (b->node != c->self.node && b->duty != DUTY_REMOVED)
 			version = MIN(version, cluster_peer_version(c, b->node));
 	return version;
@@ -77,7 +77,7 @@ static int propose_version(struct host *host, unsigned version, struct completio
 int cluster_finalize(struct host *host, bool is_automatic, struct completion *token,
 		     struct be_why *why)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 
 	if (metadata_version(md) >= wire_newest() ||
 	    (is_automatic && (host->options->config.finalizes_manually || is_held_back(md))))
@@ -122,12 +122,12 @@ static bool describe_broker(const struct cluster *c, const struct metadata_broke
 		ret->version = p->self.version;
 		ret->is_manual = p->state.is_manual;
 	}
-	return b->is_live && ret->version > metadata_version(metalog_state(c->host->meta));
+	return b->is_live && ret->version > metadata_version(host_metadata(c->host));
 }
 
 static bool is_obsolete(const struct cluster *c, const struct node_version *v)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_broker *b = metadata_find_broker(md, v->node);
 
 	if (net_is_mount(v->node))
@@ -138,7 +138,7 @@ static bool is_obsolete(const struct cluster *c, const struct node_version *v)
 /* Finds a registration that is missing, outdated or obsolete. */
 static bool next_registration(const struct cluster *c, struct node_version *ret)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	const struct upgrade_state *u = metadata_upgrade(md);
 	const struct metadata_broker *b;
 
@@ -161,7 +161,7 @@ static bool next_registration(const struct cluster *c, struct node_version *ret)
 /* The newest version that this broker allows, and the listed ones that have not registered yet. */
 static unsigned founding_version(const struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	unsigned version = c->o->config.finalizes_manually ? WIRE_OLDEST : c->self.version;
 
 	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
@@ -205,7 +205,7 @@ static bool is_connected(const struct cluster *c, uint32_t node)
 
 bool cluster_has_caught_up(const struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 
 	return quorum_leads(c->host->meta) ||
 	       (c->committed && metadata_applied_index(md) >= c->committed &&
@@ -214,7 +214,7 @@ bool cluster_has_caught_up(const struct cluster *c)
 
 int cluster_check_age(const struct cluster *c, char *ret_message)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 
 	if (metadata_version(md) >= WIRE_OLDEST)
 		return 0;
@@ -265,7 +265,7 @@ static struct node_version next_raise(const struct metadata *md)
 
 int versions_raise(struct cluster *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	struct metadata_cmd cmd;
 
 	if (metadata_version(md) >= WIRE_OLDEST) {

@@ -15,12 +15,12 @@ int64_t host_mono_us(void)
 
 void host_cluster_id_text(const struct host *host, char ret[CLUSTER_ID_TEXT_LEN + 1])
 {
-	base64_put_id(metadata_cluster_id(metalog_state(host->meta)), ret);
+	base64_put_id(metadata_cluster_id(host_metadata(host)), ret);
 }
 
 uint64_t host_unique(const struct host *host, uint64_t index)
 {
-	return le32_load(metadata_cluster_id(metalog_state(host->meta))) + index;
+	return le32_load(metadata_cluster_id(host_metadata(host))) + index;
 }
 
 void host_tell_at(struct log_site *site, struct host *host, int err, uint32_t uid, const char *path,

@@ -8,7 +8,7 @@
 
 const struct access *host_access(const struct host *host)
 {
-	return metadata_access(metalog_state(host->meta));
+	return metadata_access(host_metadata(host));
 }
 
 bool host_ignores_others(const struct host *host)
@@ -24,7 +24,7 @@ bool host_hides_topics(const struct host *host, const struct identity *who)
 /* Root and the broker's user can read the data directory anyway. */
 static bool confines_login(const struct host *host, uint32_t uid)
 {
-	return uid && metadata_login_access(metalog_state(host->meta)) == LOGINS_PRIVATE &&
+	return uid && metadata_login_access(host_metadata(host)) == LOGINS_PRIVATE &&
 	       uid != host_cluster_object(host).uid;
 }
 
@@ -220,8 +220,7 @@ uint32_t host_team_of(const struct host *host, const struct be_caller *c, enum a
 bool host_new_schema(const struct host *host, const struct metadata_cmd *cmd,
 		     char ret[TOPIC_NAME_MAX + 1])
 {
-	const struct metadata_topic *t =
-		metadata_find_topic_id(metalog_state(host->meta), cmd->topic_id);
+	const struct metadata_topic *t = metadata_find_topic_id(host_metadata(host), cmd->topic_id);
 
 	*ret = '\0';
 	for (unsigned i = 0; i < cmd->change_cnt; i++) {
@@ -237,7 +236,7 @@ unsigned host_schema_needs(const struct host *host, bool is_confined, const char
 			   struct acl_object *ret)
 {
 	const struct metadata_subject *s =
-		is_confined ? metadata_find_subject(metalog_state(host->meta), name) : NULL;
+		is_confined ? metadata_find_subject(host_metadata(host), name) : NULL;
 
 	*ret = s ? *ACL_OBJECT(ACL_SUBJECT, s) : *ACL_NEW(ACL_SUBJECT, name);
 	return s ? MAY_READ : 0;

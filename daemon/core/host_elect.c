@@ -6,7 +6,7 @@ static bool can_lead(const struct host *host, struct metadata_cmd *cmd, uint32_t
 	char message[SENTENCE_MAX];
 
 	cmd->node = node;
-	return !metadata_check(metalog_state(host->meta), cmd, message);
+	return !metadata_check(host_metadata(host), cmd, message);
 }
 
 /* For an offline partition this broker is preferred, so the operator picks the leader by choosing
@@ -19,7 +19,7 @@ bool host_choose_leader(struct host *host, const struct metadata_topic *mt, uint
 	const struct be_topic *t = host_stored_topic(host, mt->id);
 	bool is_blank = t && partition < t->part_cnt && part_is_blank(t->parts[partition]);
 	uint32_t self = host->options->node, survivor = 0;
-	uint8_t survivors = metadata_survivors(metalog_state(host->meta), mp);
+	uint8_t survivors = metadata_survivors(host_metadata(host), mp);
 
 	*ret = (struct metadata_cmd){ .kind = METADATA_ELECT,
 				      .partition = partition,

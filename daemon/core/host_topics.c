@@ -66,7 +66,7 @@ void host_topic_unref(struct host *host, struct be_topic *t)
 
 struct be_topic *host_topic_find(struct host *host, const char *name)
 {
-	const struct metadata_topic *mt = metadata_find_topic(metalog_state(host->meta), name);
+	const struct metadata_topic *mt = metadata_find_topic(host_metadata(host), name);
 
 	return mt ? host_topic_by_id(host, mt->id) : NULL;
 }
@@ -78,7 +78,7 @@ struct be_topic *host_topic_by_serial(struct host *host, uint64_t serial)
 
 struct be_topic *host_topic_next(struct host *host, const char *after)
 {
-	struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct metadata_topic *mt = metadata_topic_at(md, metadata_topic_after(md, after));
 
 	return mt ? host_topic_by_id(host, mt->id) : NULL;

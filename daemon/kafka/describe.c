@@ -185,8 +185,7 @@ static unsigned offline_replicas(const struct gateways *all, const struct metada
 /* The placement of a topic's partitions, or NULL on a standalone broker. */
 static const struct metadata_partition *placement(const struct request *r, const struct be_topic *t)
 {
-	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(r->host->meta), t->id);
+	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(r->host), t->id);
 
 	return r->host->cluster && mt ? mt->partitions : NULL;
 }
@@ -268,7 +267,7 @@ static void out_topic(struct request *r, const struct metadata_view *v, const st
 
 static void out_all_topics(struct request *r, const struct metadata_view *v)
 {
-	struct metadata *md = metalog_state(r->host->meta);
+	const struct metadata *md = host_metadata(r->host);
 	const struct metadata_topic *mt;
 	int32_t cnt = 0;
 
@@ -361,7 +360,7 @@ static bool is_over_quota(const struct request *r)
 	struct host *host = r->host;
 	uint64_t limit = limiter_limit(&host->limiter, r->who.uid, QUOTA_PARTITIONS);
 
-	return metadata_owned_partition_cnt(metalog_state(host->meta), r->who.uid) +
+	return metadata_owned_partition_cnt(host_metadata(host), r->who.uid) +
 		       (uint64_t)host->topic_defaults.num_partitions >
 	       limit;
 }
@@ -495,7 +494,7 @@ static void in_page(struct call *q, struct page *p)
  * Metadata, it has only visible topics. */
 static void list_from_start(struct request *r, struct page *p)
 {
-	struct metadata *md = metalog_state(r->host->meta);
+	const struct metadata *md = host_metadata(r->host);
 	uint32_t first, end = metadata_live_topic_cnt(md);
 	const struct metadata_topic *mt;
 

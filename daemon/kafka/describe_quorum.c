@@ -90,7 +90,7 @@ static void out_unknown(struct request *r)
 static const struct metadata_broker *broker_of(const struct host *host, uint64_t id)
 {
 	const struct metadata_broker *b =
-		metadata_find_broker(metalog_state(host->meta), quorum_node(id));
+		metadata_find_broker(host_metadata(host), quorum_node(id));
 
 	return b && quorum_id(b->node, b->directory_id) == id ? b : NULL;
 }
@@ -101,8 +101,7 @@ static void out_member(struct request *r, uint64_t id)
 	const struct host *host = r->host;
 	const struct metadata_broker *b = broker_of(host, id);
 	const struct raft *raft = quorum_raft(host->meta);
-	uint64_t last =
-		raft ? raft_last_index(raft) : metadata_applied_index(metalog_state(host->meta));
+	uint64_t last = raft ? raft_last_index(raft) : metadata_applied_index(host_metadata(host));
 	bool is_leader = !raft || id == raft_leader(raft);
 	uint64_t end = is_leader ? last : raft_match(raft, id);
 	int64_t heard_ms = host->now_ms;
@@ -129,7 +128,7 @@ static bool is_outside(const struct raft_members *members, const struct metadata
 
 static void out_members(struct request *r, const struct raft_members *members, bool votes)
 {
-	const struct metadata *md = metalog_state(r->host->meta);
+	const struct metadata *md = host_metadata(r->host);
 	bool has_others = !votes && quorum_raft(r->host->meta);
 	const struct metadata_broker *b;
 	int32_t cnt = 0;
@@ -194,7 +193,7 @@ static void out_quorum(struct request *r)
 	out_outcome(q, ERROR_NONE, "");
 	out_i32(q, (int32_t)host->options->node);
 	out_i32(q, (int32_t)(raft ? raft_term(raft) : metalog_term(host->meta)));
-	out_i64(q, (int64_t)metadata_applied_index(metalog_state(host->meta)));
+	out_i64(q, (int64_t)metadata_applied_index(host_metadata(host)));
 	out_members(r, members, true);
 	out_members(r, members, false);
 	out_tags(q);

@@ -63,7 +63,7 @@ static int32_t preferred_replica(struct pass *x, const struct be_partition *p)
 	if (!x->fetch->rack || !p->replica || !part_is_led(p) ||
 	    !strcmp(x->fetch->rack, host->options->rack))
 		return -1;
-	mt = metadata_find_topic_id(metalog_state(host->meta), p->topic->id);
+	mt = metadata_find_topic_id(host_metadata(host), p->topic->id);
 	if (!mt || !mt->partitions ||
 	    (!x->gateways.v && gateways_get(x->request->connection, &x->gateways)))
 		return -1;

@@ -31,7 +31,7 @@ static void add(struct gateways *all, const struct connection *c, uint32_t node,
 int gateways_get(const struct connection *c, struct gateways *ret)
 {
 	struct host *host = c->front->host;
-	struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct metadata_broker *b;
 	uint32_t cnt = 0;
 

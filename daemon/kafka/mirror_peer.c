@@ -49,7 +49,7 @@ static void list_topics(struct request *r, struct word cluster)
 
 	out_error(&r->q, ERROR_NONE);
 	mirror_row_put(r->q.out, &(struct mirror_row){ .num = { r->host->now_ms } });
-	for (uint32_t i = 0; (t = metadata_live_topic_at(metalog_state(r->host->meta), i)); i++) {
+	for (uint32_t i = 0; (t = metadata_live_topic_at(host_metadata(r->host), i)); i++) {
 		uint64_t denied = acls_denied_hash(host_access(r->host), t->name);
 		uint8_t perms_ms[8];
 		struct mirror_row row = { .name = word_of(t->name),
@@ -90,7 +90,7 @@ static void list_ends(struct request *r, struct word cluster)
 	out_error(&r->q, ERROR_NONE);
 	while (mirror_row_next(&r->q.in, &row)) {
 		const struct metadata_topic *t =
-			metadata_live_topic(metalog_state(r->host->meta), row.id);
+			metadata_live_topic(host_metadata(r->host), row.id);
 
 		if (memcmp(last, row.id, 16) >= 0)
 			r->q.in.err = -EBADMSG;
@@ -111,7 +111,7 @@ static void list_groups(struct request *r)
 
 		snprintf(name, sizeof(name), "%.*s", (int)MIN(row.name.len, sizeof(name)),
 			 row.name.text);
-		g = metadata_find_group(metalog_state(r->host->meta), name);
+		g = metadata_find_group(host_metadata(r->host), name);
 		if (g && host_allows(r->host, &r->who, ACL_OBJECT(ACL_GROUP, g), ACL_DESCRIBE,
 				     MAY_READ | MAY_SEARCH))
 			mirror_row_put(r->q.out,
@@ -163,7 +163,7 @@ static void on_demoted(struct request *r)
 
 static void propose(struct request *r, struct word cluster, const struct buf *ids)
 {
-	const struct metadata_link *l = find_link(metalog_state(r->host->meta), cluster, ids);
+	const struct metadata_link *l = find_link(host_metadata(r->host), cluster, ids);
 	struct metadata_cmd cmd = { .kind = METADATA_LINK,
 				    .actor = metadata_actor_of(r->who.uid),
 				    .link = { .action = LINK_DEMOTE,

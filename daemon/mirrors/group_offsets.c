@@ -11,7 +11,7 @@
  * undo the commits of local consumers. */
 static void add_change(const struct link *l, const struct mirror_row *row, struct buf *changes)
 {
-	const struct metadata_topic *mt = metadata_live_topic(mirrors_metadata(l->all), row->id);
+	const struct metadata_topic *mt = metadata_live_topic(host_metadata(l->all->host), row->id);
 	struct offset_change change = { .commit = { .offset = row->num[0],
 						    .leader_epoch = -1,
 						    .is_past_end = row->num[1],
@@ -29,7 +29,7 @@ static void add_change(const struct link *l, const struct mirror_row *row, struc
 /* Applies requests in the order in which they were sent, also by different stewards. */
 static int admit(struct link *l, const struct forwarded *head, struct be_why *why)
 {
-	const struct metadata *md = l ? mirrors_metadata(l->all) : NULL;
+	const struct metadata *md = l ? host_metadata(l->all->host) : NULL;
 
 	if (!l || !link_metadata(l) || !l->all->host->groups ||
 	    metadata_applied_index(md) < (uint64_t)head->offset)
@@ -116,7 +116,7 @@ void group_request_send(struct link *l, struct group_request *q)
 {
 	struct mirrors *all = l->all;
 	struct host *host = all->host;
-	const struct metadata *md = mirrors_metadata(all);
+	const struct metadata *md = host_metadata(all->host);
 	const struct forwarded head = { .kind = FORWARDED_OFFSETS,
 					.id = ++all->message_id,
 					.epoch = (int32_t)metadata_applied_term(md),

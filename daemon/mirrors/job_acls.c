@@ -33,11 +33,6 @@ static int rule_of(const struct mirror_row *row, struct acl_rule *ret, bool *ret
 	return acl_from_binding(&b, ret, ret_message) ?: acl_check_effect(ret, ret_message);
 }
 
-static int shown(struct word w)
-{
-	return (int)MIN(w.len, (size_t)255);
-}
-
 static int stage_list(struct run *r)
 {
 	unsigned new_cnt = 0, known_cnt = 0, skipped_cnt = 0;
@@ -51,9 +46,9 @@ static int stage_list(struct run *r)
 		return run_ask(r, QUERY_ACLS, NULL);
 	while (mirror_row_next(&rows, &row)) {
 		if (rule_of(&row, &rule, &is_widened, why)) {
-			run_report(r, "# skipped: %.*s on %.*s from host %.*s: %s", shown(row.key),
-				   row.key.text, shown(row.name), row.name.text, shown(row.text),
-				   row.text.text, why);
+			run_report(r, "# skipped: %.*s on %.*s from host %.*s: %s",
+				   run_shown(row.key), row.key.text, run_shown(row.name),
+				   row.name.text, run_shown(row.text), row.text.text, why);
 			skipped_cnt++;
 			continue;
 		}
@@ -61,7 +56,7 @@ static int stage_list(struct run *r)
 			run_report(
 				r,
 				"# The next rule applies to all hosts here, and not only to %.*s.",
-				shown(row.text), row.text.text);
+				run_shown(row.text), row.text.text);
 		buf_reset(&r->scratch);
 		acl_print(&rule, &r->scratch);
 		if (buf_err(&r->scratch))

@@ -6,11 +6,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-static int shown(struct word w)
-{
-	return (int)MIN(w.len, (size_t)255);
-}
-
 static void report_conflict(struct run *r, const char *kind, const char *name, const char *why)
 {
 	run_report(r, "not copied: %s %s: %s", kind, name, why);
@@ -30,8 +25,8 @@ static void report_settings(struct run *r, const struct source_topic *s)
 		if (word_is(row.name, s->name) && !row.error &&
 		    mirror_setting_differs(r, &row, local))
 			run_report(r, "not copied: the setting %.*s=%.*s of topic %s%s%.*s",
-				   shown(row.key), row.key.text, shown(row.text), row.text.text,
-				   s->name, local->len ? "; the mirror gets " : "",
+				   run_shown(row.key), row.key.text, run_shown(row.text),
+				   row.text.text, s->name, local->len ? "; the mirror gets " : "",
 				   local->len ? (int)local->len - 1 : 0,
 				   local->len ? (const char *)local->data : "");
 	}
@@ -109,7 +104,7 @@ static int report_unused_patterns(struct run *r)
 		name_filter_fini(&f);
 		if (!s)
 			run_report(r, "not copied: %.*s, which matches no visible topic",
-				   shown(item), item.text);
+				   run_shown(item), item.text);
 		r->problem_cnt += !s;
 	}
 	return err;
@@ -204,7 +199,7 @@ static bool is_copied(const struct run *r, struct word topic)
 	char name[TOPIC_NAME_MAX + 2];
 	const struct source_topic *s;
 
-	snprintf(name, sizeof(name), "%.*s", shown(topic), topic.text);
+	snprintf(name, sizeof(name), "%.*s", run_shown(topic), topic.text);
 	s = run_find_topic(r, name);
 	return s && (s->is_wanted || run_find_mirror(r, s));
 }
@@ -253,13 +248,13 @@ static int stage_check_groups(struct run *r)
 		bool is_new = !last.key.text || word_compare(row.key, last.key);
 
 		if (is_new)
-			run_report(r, "group=%.*s type=%s", shown(row.key), row.key.text,
+			run_report(r, "group=%.*s type=%s", run_shown(row.key), row.key.text,
 				   row.num[1] ? "queue" : "consumer");
 		is_checked &= !is_new;
 		if (!is_copied(r, row.name)) {
 			if (is_new || word_compare(row.name, last.name))
 				run_report(r, "not copied: the offsets of group %.*s in topic %.*s",
-					   shown(row.key), row.key.text, shown(row.name),
+					   run_shown(row.key), row.key.text, run_shown(row.name),
 					   row.name.text);
 			continue;
 		}
@@ -268,7 +263,7 @@ static int stage_check_groups(struct run *r)
 		is_checked = true;
 		if (row.text.len > OFFSET_METADATA_MAX) {
 			run_report(r, "not copied: group %.*s: an offset's metadata is too long",
-				   shown(row.key), row.key.text);
+				   run_shown(row.key), row.key.text);
 			r->problem_cnt++;
 		}
 	}

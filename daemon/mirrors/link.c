@@ -43,7 +43,7 @@ uint64_t link_closing_version(const struct link *l)
 	const struct metadata_topic *t;
 	uint64_t version = 0;
 
-	for (uint32_t i = 0; (t = metadata_topic_at(mirrors_metadata(l->all), i)); i++)
+	for (uint32_t i = 0; (t = metadata_topic_at(host_metadata(l->all->host), i)); i++)
 		if (metadata_is_mirror_of(t, l->serial) && t->mirror->state == MIRROR_CLOSING)
 			version = MAX(version, t->mirror->version);
 	return version;
@@ -206,7 +206,7 @@ int mirrors_check_name(struct mirrors *all, const char *name, struct be_why *why
 {
 	const struct metadata_link *ml;
 
-	for (uint32_t i = 0; (ml = metadata_link_at(mirrors_metadata(all), i)); i++) {
+	for (uint32_t i = 0; (ml = metadata_link_at(host_metadata(all->host), i)); i++) {
 		struct link l = { 0 };
 		bool matches;
 
@@ -215,7 +215,7 @@ int mirrors_check_name(struct mirrors *all, const char *name, struct be_why *why
 			  name_filter_matches(&l.topics, name) &&
 			  !name_filter_matches(&l.topics_exclude, name);
 		clear_settings(&l);
-		if (!matches || !has_mirrors(mirrors_metadata(all), ml))
+		if (!matches || !has_mirrors(host_metadata(all->host), ml))
 			continue;
 		return why_fail(
 			why, -EROFS,

@@ -108,7 +108,7 @@ static int add_topic(struct parser *p, struct word w)
 	if (topic_name_check_len(w.text, w.len))
 		return REJECT(p, -EINVAL, "expected topic names or all, but no patterns");
 	snprintf(name, sizeof(name), "%.*s", (int)w.len, w.text);
-	t = metadata_find_topic(mirrors_metadata(p->all), name);
+	t = metadata_find_topic(host_metadata(p->all->host), name);
 	if (!t)
 		return REJECT(p, -ENOENT, "there is no topic %s", name);
 	buf_put(&p->ids, t->id, 16);
@@ -143,7 +143,7 @@ static int parse_topics(struct parser *p, const struct link_command *c)
 		return REJECT(p, -EINVAL, "usage: %s%s", c->name, c->usage);
 	/* Without topics, pause and resume would concern the link. */
 	for (uint32_t i = 0; p->is_all && c->action == LINK_SET_STATE &&
-			     (t = metadata_topic_at(mirrors_metadata(p->all), i));
+			     (t = metadata_topic_at(host_metadata(p->all->host), i));
 	     i++)
 		if (metadata_is_mirror_of(t, p->link->serial) && mirror_is_importing(t->mirror))
 			buf_put(&p->ids, t->id, 16);

@@ -15,17 +15,17 @@ static bool describe(const struct metadata_link *ml, struct be_link *ret)
 
 bool be_link_find(struct host *host, const char *name, struct be_link *ret)
 {
-	return describe(metadata_find_link(mirrors_metadata(host->mirrors), name), ret);
+	return describe(metadata_find_link(host_metadata(host), name), ret);
 }
 
 bool be_link_by_serial(struct host *host, uint64_t serial, struct be_link *ret)
 {
-	return describe(metadata_find_link_serial(mirrors_metadata(host->mirrors), serial), ret);
+	return describe(metadata_find_link_serial(host_metadata(host), serial), ret);
 }
 
 bool be_link_at(struct host *host, uint32_t idx, struct be_link *ret)
 {
-	return describe(metadata_link_at(mirrors_metadata(host->mirrors), idx), ret);
+	return describe(metadata_link_at(host_metadata(host), idx), ret);
 }
 
 static int reject_removed(struct be_why *why)
@@ -49,8 +49,7 @@ int be_link_create(struct host *host, const char *name, const struct be_caller *
 int be_link_remove(struct host *host, uint64_t serial, const struct be_caller *c,
 		   struct completion *token, struct be_why *why)
 {
-	const struct metadata_link *ml =
-		metadata_find_link_serial(mirrors_metadata(host->mirrors), serial);
+	const struct metadata_link *ml = metadata_find_link_serial(host_metadata(host), serial);
 	const struct link_change change = { .action = LINK_DELETE };
 	struct mirrors *all = host->mirrors;
 	struct link_request *q;
@@ -146,8 +145,7 @@ int be_link_write(struct host *host, uint64_t serial, enum be_link_file file,
 		  const struct be_caller *c, struct word text, struct completion *token,
 		  struct be_why *why)
 {
-	const struct metadata_link *ml =
-		metadata_find_link_serial(mirrors_metadata(host->mirrors), serial);
+	const struct metadata_link *ml = metadata_find_link_serial(host_metadata(host), serial);
 
 	PRE(file == BE_LINK_CONFIG || file == BE_LINK_CONTROL);
 	if (!ml)
@@ -172,7 +170,8 @@ int be_link_read(struct host *host, uint64_t serial, enum be_link_file file, str
 		 struct completion *token, struct be_why *why)
 {
 	struct mirrors *all = host->mirrors;
-	const struct metadata_link *ml = metadata_find_link_serial(mirrors_metadata(all), serial);
+	const struct metadata_link *ml =
+		metadata_find_link_serial(host_metadata(all->host), serial);
 	struct link_request *q;
 
 	if (!ml)

@@ -19,7 +19,7 @@ static void set_result(struct link_request *q, int err, const char *text)
 static void look_at_job(struct link_request *q)
 {
 	const struct metadata_link *ml =
-		metadata_find_link_serial(mirrors_metadata(q->all), q->link);
+		metadata_find_link_serial(host_metadata(q->all->host), q->link);
 
 	if (ml && ml->job.id == q->job_id && ml->job.err != -EINPROGRESS)
 		set_result(q, ml->job.err, ml->job.message);
@@ -75,7 +75,7 @@ void requests_on_applied(struct mirrors *all)
 static void finish_read(struct link_request *q)
 {
 	const struct metadata_link *ml =
-		metadata_find_link_serial(mirrors_metadata(q->all), q->link);
+		metadata_find_link_serial(host_metadata(q->all->host), q->link);
 
 	if (ml && q->file == BE_LINK_STATUS)
 		link_put_status(q->all, ml, &q->survey, q->out);

@@ -110,7 +110,7 @@ void link_put_status(struct mirrors *all, const struct metadata_link *ml, const 
 	const struct metadata_topic *t;
 
 	put_link(ml, s, out);
-	for (uint32_t idx = 0; (t = metadata_topic_at(mirrors_metadata(all), idx)); idx++) {
+	for (uint32_t idx = 0; (t = metadata_topic_at(host_metadata(all->host), idx)); idx++) {
 		if (!t->mirror || t->mirror->link != ml->serial)
 			continue;
 		for (uint32_t i = 0; i < t->partition_cnt; i++) {

@@ -117,7 +117,7 @@ static bool is_followed(const struct link *l, int i, const struct mirror_row *ro
 	if (i < 0 || following[i] == IGNORED || (following[i] == IF_STORE && !l->all->host->bucket))
 		return false;
 	if (i == TOPIC_KEY_INDEX &&
-	    metadata_version(metalog_state(l->all->host->meta)) < topic_settings[i].since)
+	    metadata_version(host_metadata(l->all->host)) < topic_settings[i].since)
 		return false;
 	/* Turning it off could delete the only copy of old records. */
 	if (i == TOPIC_REMOTE_STORAGE && (read_value(i, row->text, &value) || !value))

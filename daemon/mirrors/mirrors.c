@@ -126,13 +126,13 @@ static void follow_term(struct host *host, struct be_topic *t)
 void mirrors_on_applied(struct mirrors *all)
 {
 	struct host *host = all->host;
-	int32_t term = (int32_t)metadata_applied_term(mirrors_metadata(all));
+	int32_t term = (int32_t)metadata_applied_term(host_metadata(all->host));
 	bool has_new_term = !host->cluster && term > parts_epoch(host->parts);
 	const struct metadata_topic *mt;
 
 	if (has_new_term)
 		parts_set_epoch(host->parts, term);
-	for (uint32_t i = 0; (mt = metadata_topic_at(mirrors_metadata(all), i)); i++) {
+	for (uint32_t i = 0; (mt = metadata_topic_at(host_metadata(all->host), i)); i++) {
 		struct be_topic *t = host_stored_topic(host, mt->id);
 
 		if (t && has_new_term)
@@ -152,7 +152,7 @@ static unsigned count_brokers(const struct link *l)
 	uint64_t seen[16] = { 0 };
 	unsigned cnt = 0;
 
-	for (uint32_t idx = 0; (t = metadata_topic_at(mirrors_metadata(l->all), idx)); idx++) {
+	for (uint32_t idx = 0; (t = metadata_topic_at(host_metadata(l->all->host), idx)); idx++) {
 		if (!t->partitions || !metadata_is_mirror_of(t, l->serial))
 			continue;
 		for (uint32_t i = 0; i < t->partition_cnt; i++) {
@@ -169,7 +169,7 @@ static unsigned count_brokers(const struct link *l)
 
 static void reconcile(struct mirrors *all)
 {
-	const struct metadata *md = mirrors_metadata(all);
+	const struct metadata *md = host_metadata(all->host);
 	const struct metadata_link *ml;
 
 	all->generation = metadata_generation(md);
@@ -267,7 +267,7 @@ unsigned mirrors_step(struct mirrors *all)
 	all->is_held = false;
 	if (may_work(all) && (all->is_outdated || !list_is_empty(&all->links))) {
 		if (all->is_outdated ||
-		    all->generation != metadata_generation(mirrors_metadata(all)))
+		    all->generation != metadata_generation(host_metadata(all->host)))
 			reconcile(all);
 		LIST_FOREACH(pos, &all->links)
 			cnt += step_link(LIST_ENTRY(pos, struct link, entry));

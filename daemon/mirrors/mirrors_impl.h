@@ -98,11 +98,6 @@ struct mirrors {
 	struct buf headers, records;
 };
 
-static inline const struct metadata *mirrors_metadata(const struct mirrors *all)
-{
-	return metalog_state(all->host->meta);
-}
-
 /* Makes mirrors_step() run again by that time. */
 static inline void mirrors_wake_at(const struct mirrors *all, int64_t due_ms)
 {
@@ -112,7 +107,7 @@ static inline void mirrors_wake_at(const struct mirrors *all, int64_t due_ms)
 /* The link's metadata. Never NULL during mirrors_step(). */
 static inline const struct metadata_link *link_metadata(const struct link *l)
 {
-	return metadata_find_link_serial(mirrors_metadata(l->all), l->serial);
+	return metadata_find_link_serial(host_metadata(l->all->host), l->serial);
 }
 
 static inline struct link *mirrors_find_link(const struct mirrors *all, uint64_t serial)

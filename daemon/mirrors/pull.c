@@ -397,7 +397,7 @@ static int reconcile_partition(struct mirror_topic *t, const struct metadata_top
 int pulls_reconcile(struct mirrors *all, struct mirror_topic *t)
 {
 	const struct metadata_topic *mt =
-		metadata_find_topic_id(mirrors_metadata(all), t->topic->id);
+		metadata_find_topic_id(host_metadata(all->host), t->topic->id);
 	struct link *l = mirrors_find_link(all, mt->mirror->link);
 	bool has_new_mode, follows_start;
 	int r;

@@ -63,7 +63,7 @@ static inline struct mirror_topic *pull_topic(const struct pull *p)
 
 static inline const struct metadata_topic *pull_metadata(const struct pull *p)
 {
-	return metadata_find_topic_id(mirrors_metadata(p->link->all), p->part->topic->id);
+	return metadata_find_topic_id(host_metadata(p->link->all->host), p->part->topic->id);
 }
 
 /* pull.c */

@@ -53,7 +53,7 @@ static int cut(struct pull *p, const struct metadata_mirror *m, const struct mir
 	       struct be_why *why)
 {
 	const struct metadata_topic *saved =
-		metadata_live_topic(mirrors_metadata(p->link->all), m->saved_id);
+		metadata_live_topic(host_metadata(p->link->all->host), m->saved_id);
 	int32_t epoch = part_epoch(p->part);
 	int r = 0;
 

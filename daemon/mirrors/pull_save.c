@@ -109,7 +109,7 @@ int pull_save(struct pull *p, struct be_why *why)
 {
 	const struct metadata_topic *own = pull_metadata(p);
 	const struct metadata_topic *from =
-		metadata_live_topic(mirrors_metadata(p->link->all), own->mirror->source_id);
+		metadata_live_topic(host_metadata(p->link->all->host), own->mirror->source_id);
 	/* If the demotion was abandoned, the copy just becomes an ordinary topic. */
 	bool is_needed = from && mirror_is_demoting(from->mirror) &&
 			 !memcmp(from->mirror->saved_id, own->id, 16);

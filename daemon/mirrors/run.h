@@ -134,7 +134,7 @@ static inline struct host *run_host(const struct run *r)
 
 static inline const struct metadata *run_metadata(const struct run *r)
 {
-	return mirrors_metadata(r->link->all);
+	return host_metadata(r->link->all->host);
 }
 
 static inline int64_t run_now(const struct run *r)
@@ -294,6 +294,12 @@ static inline const struct source_topic *run_chunk_at(const struct run *r, size_
 	return idx < RUN_CHUNK_CNT && pos < r->work.len
 		       ? run_topic_at(r, le32_load(r->work.data + pos))
 		       : NULL;
+}
+
+/* The bytes of a name that a message shows. */
+static inline int run_shown(struct word w)
+{
+	return (int)MIN(w.len, (size_t)255);
 }
 
 #endif

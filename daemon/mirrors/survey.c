@@ -193,7 +193,7 @@ void survey_start(struct mirrors *all, struct survey *s, uint64_t link, unsigned
 	timer_arm(&host->timers, &s->timeout, host_round_ms(all->host) + WAIT_MS);
 	s->summary.offsets_age_ms = -1;
 	list_put(&all->surveys, &s->entry);
-	for (uint32_t i = 0; host->cluster && (b = metadata_broker_at(mirrors_metadata(all), i));
+	for (uint32_t i = 0; host->cluster && (b = metadata_broker_at(host_metadata(all->host), i));
 	     i++)
 		if (b->node != host->options->node && b->is_live &&
 		    host->ops->is_reachable(host, b->node)) {

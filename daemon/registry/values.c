@@ -39,7 +39,7 @@ static void add_schema(struct buf *all, const struct metadata_schema *m,
 
 static int update_index(struct host *host)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const uint64_t applied = metadata_applied_index(md) + 1;
 	const struct metadata_subject *s;
 	const struct metadata_deleted *d;
@@ -140,7 +140,7 @@ int be_value_encode(struct host *host, const struct be_topic *t, const void *jso
 		    struct buf *out, struct be_why *why)
 {
 	const struct metadata_subject *subject =
-		t->schema ? metadata_find_subject(metalog_state(host->meta), t->schema) : NULL;
+		t->schema ? metadata_find_subject(host_metadata(host), t->schema) : NULL;
 	const struct metadata_schema *m = subject ? metadata_last_schema(subject) : NULL;
 	char message[SENTENCE_MAX] = "";
 	struct schema *schema;

@@ -91,7 +91,7 @@ static void send_status(struct session *s)
 	s->sent_ms = host->mono_us / 1000;
 	if (session_life(s) && !session_life(s)->owes_ms)
 		session_life(s)->owes_ms = s->sent_ms;
-	s->generation = metadata_generation(metalog_state(host->meta));
+	s->generation = metadata_generation(host_metadata(host));
 	snprintf(s->place, sizeof(s->place), "%s", host->kafka.address);
 	frame.err = s->all->text(host, BE_TEXT_CONTROLLER, NULL, &controller)
 			    ?: s->all->text(host, BE_TEXT_BROKERS, NULL, &brokers);
@@ -109,7 +109,7 @@ static void send_status(struct session *s)
 static int64_t status_due_ms(const struct session *s)
 {
 	const struct host *host = s->all->host;
-	bool has_changed = s->generation != metadata_generation(metalog_state(host->meta)) ||
+	bool has_changed = s->generation != metadata_generation(host_metadata(host)) ||
 			   strcmp(s->place, host->kafka.address) != 0;
 
 	return s->sent_ms + (has_changed ? REPORT_GAP_MS : REPORT_PERIOD_MS);

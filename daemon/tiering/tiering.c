@@ -25,7 +25,7 @@ void tier_schedule(struct tiering *all, struct tier_part *tp, int64_t due_ms)
 const struct metadata_remote *tier_remote(const struct tiering *all, const struct be_partition *p)
 {
 	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(all->host->meta), p->topic->id);
+		metadata_find_topic_id(host_metadata(all->host), p->topic->id);
 
 	PRE(mt && mt->remote);
 	return &mt->remote[p->number];
@@ -242,7 +242,7 @@ static bool is_active(const struct tiering *all)
 	const struct host *host = all->host;
 
 	return host->fs && host->ready && !parts_are_rejoining(host->parts) && !all->is_stopped &&
-	       metadata_tiering(metalog_state(host->meta))->generation;
+	       metadata_tiering(host_metadata(host))->generation;
 }
 
 static void repair_all(struct tiering *all)

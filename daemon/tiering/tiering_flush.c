@@ -77,7 +77,7 @@ static bool has_quorum(const struct host *host)
 	const struct metadata_broker *b;
 	int balance = 0;
 
-	for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(host->meta), i)); i++)
+	for (uint32_t i = 0; (b = metadata_broker_at(host_metadata(host), i)); i++)
 		if (b->duty != DUTY_REMOVED)
 			balance += host->ops->is_reachable(host, b->node) ? 1 : -1;
 	return balance > 0 && parts_have_quorum(host->parts) && !parts_are_rejoining(host->parts);
@@ -99,7 +99,7 @@ static void probe(struct tiering *all)
 	*req = (struct bucket_req){
 		.op = BUCKET_GET, .len = 1, .is_urgent = true, .done = on_probed
 	};
-	tier_marker_key(metadata_cluster_id(metalog_state(all->host->meta)), req->key);
+	tier_marker_key(metadata_cluster_id(host_metadata(all->host)), req->key);
 	all->flush.is_probing = true;
 	all->flush.expects_marker = all->marker.was_seen;
 	bucket_submit(all->host->bucket, req);
@@ -193,7 +193,7 @@ void tiering_flush(struct tiering *all)
 		return;
 	all->flush.state = FLUSH_DONE;
 	if (!limit_ms || !host->bucket || host->options->bootstrap || all->is_stopped ||
-	    !metadata_tiering(metalog_state(host->meta))->generation)
+	    !metadata_tiering(host_metadata(host))->generation)
 		return;
 	all->flush.state = FLUSH_UPLOADS;
 	host_wake(host);

@@ -163,7 +163,7 @@ static int read_partition(struct offsets_copy *c, struct be_partition *p, uint32
 
 static struct be_topic *topic_of(const struct offsets_copy *c, struct host *host)
 {
-	const char *shards = metadata_role_topic(metalog_state(host->meta), ROLE_PRODUCER_SHARDS);
+	const char *shards = metadata_role_topic(host_metadata(host), ROLE_PRODUCER_SHARDS);
 
 	if (!c->has_producers)
 		return host_topic_find(host, OFFSETS_TOPIC);
@@ -287,7 +287,7 @@ static int put_ends(const struct metadata_topic *mt, struct be_topic *t, struct 
 
 int offsets_read_ends(struct host *host, struct buf *out)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct metadata_topic *mt;
 	int r = 0;
 

@@ -70,7 +70,7 @@ static uint64_t lost_cnt(const struct tier_part *tp, const struct tier_extent *e
 
 static bool borrows(const struct tiering *all)
 {
-	const struct metadata_tiering *t = metadata_tiering(metalog_state(all->host->meta));
+	const struct metadata_tiering *t = metadata_tiering(host_metadata(all->host));
 
 	for (uint32_t i = 0; i < t->ancestor_cnt; i++)
 		if (t->ancestors[i].objects == ANCESTOR_BORROWED)
@@ -130,8 +130,7 @@ const struct metrics_family tiering_topic_metrics[METRIC_CNT] = {
 /* A partition is counted by its leader, so that the brokers' values can be added up. */
 static void sum_topic(struct tiering *all, struct be_topic *t, uint64_t ret[METRIC_CNT])
 {
-	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(all->host->meta), t->id);
+	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(all->host), t->id);
 
 	ret[INTERVAL_SECONDS] = (uint64_t)t->tiering->interval_ms / 1000;
 	for (uint32_t i = 0; i < t->tiering->cnt; i++) {
@@ -263,8 +262,7 @@ void tiering_metrics(struct tiering *all, struct buf *out)
  */
 static void check_retention(const struct tiering *all, const struct be_topic *t, struct health *h)
 {
-	const struct metadata_topic *mt =
-		metadata_find_topic_id(metalog_state(all->host->meta), t->id);
+	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(all->host), t->id);
 
 	for (uint32_t i = 0; mt && mt->remote && t->retention_ms >= 0 && i < mt->partition_cnt;
 	     i++) {

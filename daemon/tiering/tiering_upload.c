@@ -331,7 +331,7 @@ static void get_root(struct tier_job *j)
 
 void upload_choose_name(struct tier_job *j)
 {
-	const struct metadata *md = metalog_state(j->all->host->meta);
+	const struct metadata *md = host_metadata(j->all->host);
 	struct upload *u = upload_of(j);
 	struct tier_change reserve = { .action = TIER_RESERVE,
 				       .generation = metadata_tiering(md)->generation };

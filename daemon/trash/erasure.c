@@ -32,8 +32,8 @@ static struct be_topic *internal_topic(struct host *host, const char *name)
 /* The partitions that can have records of producers. Returns NULL past the end. */
 static struct be_partition *producer_log_at(struct host *host, uint32_t idx)
 {
-	const char *names[] = { PRODUCERS_TOPIC, metadata_role_topic(metalog_state(host->meta),
-								     ROLE_PRODUCER_SHARDS) };
+	const char *names[] = { PRODUCERS_TOPIC,
+				metadata_role_topic(host_metadata(host), ROLE_PRODUCER_SHARDS) };
 
 	for (unsigned i = 0; i < ARRAY_CNT(names); i++) {
 		const struct be_topic *t = internal_topic(host, names[i]);
@@ -111,7 +111,7 @@ static bool remove_orphans(struct erasure *e)
 
 static void erase_logs(struct host *host)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const char *names[] = { OFFSETS_TOPIC, PRODUCERS_TOPIC,
 				metadata_role_topic(md, ROLE_PRODUCER_SHARDS),
 				metadata_role_topic(md, ROLE_TRANSACTION_DATA) };

@@ -1,6 +1,7 @@
 /* docs/internals/decisions/trash.md has the reasons for these choices. */
 #include "daemon/trash/trash_plan.h"
 
+#include "lib/base/sort.h"
 #include "lib/quota/tally.h"
 #include "store/log/plog.h"
 #include "store/tier/extent.h"
@@ -48,11 +49,8 @@ static int oldest_first(const void *a, const void *b)
 /* Returns the number of candidates, or 0 if some are missing for lack of memory. */
 static size_t sort(struct buf *list, int (*compare)(const void *, const void *))
 {
-	size_t cnt = buf_err(list) ? 0 : list->len / sizeof(struct candidate);
-
-	if (cnt)
-		qsort(list->data, cnt, sizeof(struct candidate), compare);
-	return cnt;
+	buf_sort(list, sizeof(struct candidate), compare);
+	return buf_err(list) ? 0 : list->len / sizeof(struct candidate);
 }
 
 /* ---- The limits of an owner ---- */
@@ -174,7 +172,7 @@ static bool blocks_drain(const struct metadata *md, const struct metadata_topic 
 
 void trash_plan_limits(struct host *host, uint64_t partitions_max, struct trash_plan *plan)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct usage none = { .entries_max = metadata_trash_max(md),
 				    .size_max = partitions_max };
 	int64_t retention_ms = host->config.trash_retention_ms;
@@ -275,8 +273,8 @@ void trash_plan_disk(struct host *host, struct trash_plan *plan)
 	struct trash_entry e;
 	size_t cnt;
 
-	for (uint32_t i = 0;
-	     s.bytes && metadata_trash_at(metalog_state(host->meta), i, &e) && e.topic; i++) {
+	for (uint32_t i = 0; s.bytes && metadata_trash_at(host_metadata(host), i, &e) && e.topic;
+	     i++) {
 		struct candidate c = candidate_of(host, &e);
 
 		/* Of the entries that would be enough on their own, the oldest comes first. */

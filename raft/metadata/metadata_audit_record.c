@@ -6,6 +6,7 @@
  * The wording may change between releases, but the number of records of a command must not.
  */
 #include "lib/base/rfc3339.h"
+#include "lib/base/word_parse.h"
 #include "lib/record/json_text.h"
 #include "raft/metadata/access/users.h"
 #include "raft/metadata/metadata_state.h"
@@ -376,13 +377,11 @@ static void put_access(struct writer *w)
 		buf_reset(&w->scratch);
 		access_ops(table)->describe(changes, &w->scratch);
 		ASSERT(!w->scratch.err);
-		for (size_t pos = 0, len; pos < w->scratch.len; pos += len + 1) {
-			const uint8_t *line = w->scratch.data + pos;
-			const uint8_t *newline = memchr(line, '\n', w->scratch.len - pos);
+		for (struct word rest = word_of_buf(&w->scratch); rest.len;) {
+			struct word line = word_take_item(&rest, '\n');
 
-			len = newline ? (size_t)(newline - line) : w->scratch.len - pos;
 			begin(w, actions[table], access_ops(table)->name);
-			put_bytes(w, "entry", line, len);
+			put_bytes(w, "entry", line.text, line.len);
 			end(w);
 		}
 	}

@@ -6,7 +6,7 @@ void metadata_put_change(struct buf *out, const struct setting_rules *rules,
 			 const struct setting_change *change)
 {
 	PRE(change->setting < rules->cnt);
-	metadata_put_str(out, rules->table[change->setting].name);
+	buf_put_word8(out, word_of(rules->table[change->setting].name));
 	buf_put_u8(out, change->reset);
 	buf_put_le64(out, (uint64_t)change->num);
 	buf_put_word16(out, (struct word){ change->text, change->reset ? 0 : change->text_len });
@@ -37,8 +37,8 @@ static void put_broker(struct buf *out, const struct metadata_cmd *cmd)
 	buf_put_le32(out, cmd->node);
 	buf_put(out, cmd->directory_id, 16);
 	buf_put_le64(out, cmd->incarnation);
-	metadata_put_str(out, cmd->address);
-	metadata_put_str(out, cmd->rack);
+	buf_put_word8(out, word_of(cmd->address));
+	buf_put_word8(out, word_of(cmd->rack));
 	if (cmd->kind == METADATA_JOIN)
 		buf_put_u8(out, cmd->may_have_lost);
 }
@@ -90,7 +90,7 @@ static void put_subject(struct buf *out, const struct metadata_cmd *cmd)
 {
 	if (cmd->kind == METADATA_SUBJECT_CREATE)
 		put_owner(out, cmd);
-	metadata_put_str(out, cmd->name);
+	buf_put_word8(out, word_of(cmd->name));
 	if (cmd->kind == METADATA_SUBJECT_CONFIG)
 		buf_put_u8(out, cmd->compatibility);
 	if (cmd->kind == METADATA_SUBJECT_PERMS) {
@@ -166,7 +166,7 @@ static int get_balance(struct cursor *c, struct metadata_cmd *cmd)
 
 static void put_link(struct buf *out, const struct metadata_cmd *cmd)
 {
-	metadata_put_str(out, cmd->name);
+	buf_put_word8(out, word_of(cmd->name));
 	buf_put_le32(out, cmd->uid);
 	buf_put_le32(out, cmd->gid);
 	link_change_encode(&cmd->link, out);
@@ -247,7 +247,7 @@ static void put_cluster(struct buf *out, const struct metadata_cmd *cmd)
 	if (cmd->kind == METADATA_DOWN)
 		buf_put_le64(out, cmd->incarnation);
 	if (cmd->kind == METADATA_ADD)
-		metadata_put_str(out, cmd->address);
+		buf_put_word8(out, word_of(cmd->address));
 	if (cmd->kind != METADATA_INSYNC)
 		return;
 	buf_put_le16(out, cmd->insync_cnt);
@@ -268,7 +268,7 @@ static void put_create(struct buf *out, const struct metadata_cmd *cmd)
 {
 	buf_put_le32(out, cmd->partition_cnt);
 	put_owner(out, cmd);
-	metadata_put_str(out, cmd->name);
+	buf_put_word8(out, word_of(cmd->name));
 	if (cmd->kind != METADATA_CREATE)
 		put_changes(out, &topic_rules, cmd->changes, cmd->change_cnt);
 }
@@ -276,7 +276,7 @@ static void put_create(struct buf *out, const struct metadata_cmd *cmd)
 static void put_trash(struct buf *out, const struct metadata_cmd *cmd)
 {
 	buf_put_le64(out, cmd->life);
-	metadata_put_str(out, cmd->name);
+	buf_put_word8(out, word_of(cmd->name));
 }
 
 static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
@@ -297,7 +297,7 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		break;
 	case METADATA_GROUP_CREATE:
 		put_owner(out, cmd);
-		metadata_put_str(out, cmd->name);
+		buf_put_word8(out, word_of(cmd->name));
 		break;
 	case METADATA_CONFIG:
 		put_changes(out, &topic_rules, cmd->changes, cmd->change_cnt);

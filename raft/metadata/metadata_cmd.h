@@ -401,7 +401,6 @@ bool metadata_references_are_valid(const uint8_t *data, size_t len);
 
 /* The pieces that snapshots share. get: errors stick in the cursor; -EPROTONOSUPPORT for a setting
  * that this build does not know. */
-void metadata_put_str(struct buf *out, const char *s);
 void metadata_get_str(struct cursor *c, size_t max, char *ret);
 void metadata_put_change(struct buf *out, const struct setting_rules *rules,
 			 const struct setting_change *change);

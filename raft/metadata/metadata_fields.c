@@ -3,11 +3,6 @@
 
 #include <errno.h>
 
-void metadata_put_str(struct buf *out, const char *s)
-{
-	buf_put_word8(out, word_of(s));
-}
-
 void metadata_get_str(struct cursor *c, size_t max, char *ret)
 {
 	cur_copy_str(c, cur_get_u8(c), max, ret);
@@ -80,8 +75,8 @@ void metadata_get_assign(const struct metadata_cmd *cmd, unsigned idx, struct me
 
 void metadata_put_reference(struct buf *out, const struct metadata_reference *ref)
 {
-	metadata_put_str(out, ref->name);
-	metadata_put_str(out, ref->subject);
+	buf_put_word8(out, word_of(ref->name));
+	buf_put_word8(out, word_of(ref->subject));
 	buf_put_le32(out, ref->version);
 	buf_put_le32(out, ref->id);
 }

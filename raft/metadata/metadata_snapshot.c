@@ -300,8 +300,8 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 		buf_put(out, b->directory_id, 16);
 		buf_put_le64(out, b->incarnation);
 		buf_put_le64(out, (uint64_t)b->registered_ms);
-		metadata_put_str(out, b->address);
-		metadata_put_str(out, b->rack);
+		buf_put_word8(out, word_of(b->address));
+		buf_put_word8(out, word_of(b->rack));
 	}
 	buf_put_le32(out, md->forwarder_cnt);
 	for (uint32_t i = 0; i < md->forwarder_cnt; i++)

@@ -9,7 +9,7 @@ void metadata_put_topic(struct buf *out, const struct metadata_topic *t)
 {
 	unsigned cnt = setting_count(t->own.set, 0, TOPIC_SETTING_CNT);
 
-	metadata_put_str(out, t->name);
+	buf_put_word8(out, word_of(t->name));
 	buf_put(out, t->id, 16);
 	buf_put_le32(out, t->partition_cnt);
 	buf_put_le32(out, t->uid);
@@ -34,7 +34,7 @@ void metadata_put_topic(struct buf *out, const struct metadata_topic *t)
 
 void metadata_put_group(struct buf *out, const struct metadata_group *g)
 {
-	metadata_put_str(out, g->name);
+	buf_put_word8(out, word_of(g->name));
 	buf_put(out, g->id, 16);
 	buf_put_le32(out, g->uid);
 	buf_put_le32(out, g->gid);

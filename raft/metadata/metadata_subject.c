@@ -535,7 +535,7 @@ void metadata_put_subjects(struct buf *out, const struct metadata *md)
 	for (uint32_t i = 0; i < md->subjects.cnt; i++) {
 		const struct metadata_subject *s = metadata_subject_at(md, i);
 
-		metadata_put_str(out, s->name);
+		buf_put_word8(out, word_of(s->name));
 		buf_put_le64(out, s->serial);
 		buf_put_le32(out, s->uid);
 		buf_put_le32(out, s->gid);
@@ -556,7 +556,7 @@ void metadata_put_deleted(struct buf *out, const struct metadata *md)
 		const struct metadata_deleted *d = &md->deleted[i];
 
 		buf_put_le64(out, d->serial);
-		metadata_put_str(out, d->subject);
+		buf_put_word8(out, word_of(d->subject));
 		buf_put_le32(out, d->uid);
 		buf_put_le32(out, d->gid);
 		buf_put_le16(out, d->mode);

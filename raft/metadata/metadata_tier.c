@@ -338,7 +338,7 @@ void metadata_put_tiering(struct buf *out, const struct metadata *md)
 	buf_put_le32(out, md->tiering.deleted_cnt);
 	for (uint32_t i = 0; i < md->tiering.deleted_cnt; i++) {
 		buf_put(out, md->tiering.deleted[i].id, 16);
-		metadata_put_str(out, md->tiering.deleted[i].name);
+		buf_put_word8(out, word_of(md->tiering.deleted[i].name));
 	}
 	buf_put_le64(out, md->tiering.snapshot_cnt);
 	buf_put_u8(out, (uint8_t)md->tiering.ancestor_cnt);

@@ -307,7 +307,7 @@ void trash_state_encode(const struct trash_state *s, struct buf *out)
 	buf_put_le64(out, s->life);
 	buf_put_u8(out, s->key != NULL);
 	buf_put_le64(out, (uint64_t)s->changed_ms);
-	metadata_put_str(out, s->home ?: "");
+	buf_put_word8(out, word_of(s->home ?: ""));
 }
 
 void trash_state_decode(struct cursor *c, const char *name, struct trash_state *ret)

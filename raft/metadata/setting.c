@@ -273,13 +273,10 @@ const struct setting_refusal *setting_find_refusal(const struct setting_refusal 
 						   const char *name, size_t name_len,
 						   const char *value, size_t value_len)
 {
-	for (const struct setting_refusal *r = table; r < table + cnt; r++) {
-		if (strlen(r->name) != name_len || memcmp(r->name, name, name_len))
-			continue;
-		if (!r->value ||
-		    (strlen(r->value) == value_len && !memcmp(r->value, value, value_len)))
+	for (const struct setting_refusal *r = table; r < table + cnt; r++)
+		if (word_is((struct word){ name, name_len }, r->name) &&
+		    (!r->value || word_is((struct word){ value, value_len }, r->value)))
 			return r;
-	}
 	return NULL;
 }
 

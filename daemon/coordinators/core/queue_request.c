@@ -181,16 +181,13 @@ static int parse_partitions(struct word list, unsigned number, struct receive_re
 {
 	uint8_t bits[PARTITION_CNT_MAX / 8] = { 0 };
 
-	for (const char *comma = list.text; comma;) {
-		struct word item = list;
+	for (bool has_more = true; has_more;) {
+		size_t left = list.len;
+		struct word item = word_take_item(&list, ',');
 		uint32_t n = 0;
 		int err;
 
-		comma = memchr(list.text, ',', list.len);
-		if (comma) {
-			item.len = (size_t)(comma - list.text);
-			list = (struct word){ comma + 1, list.len - item.len - 1 };
-		}
+		has_more = item.len < left;
 		err = parse_partition(&item, number, RECEIVE_FORM, &n, ret_sentence);
 		if (err)
 			return err;

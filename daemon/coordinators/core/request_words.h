@@ -74,11 +74,10 @@ static inline int take_line(struct request_lines *l, struct word *ret, char *ret
 	if (!l->pos)
 		l->pos = l->len - word_skip_bom((struct word){ l->text, l->len }).len;
 	while (l->pos < l->len) {
-		struct word line = { .text = l->text + l->pos }, rest;
-		const char *newline = memchr(line.text, '\n', l->len - l->pos);
+		struct word rest = { l->text + l->pos, l->len - l->pos };
+		struct word line = word_take_item(&rest, '\n');
 
-		line.len = newline ? (size_t)(newline - line.text) : l->len - l->pos;
-		l->pos += line.len + (newline != NULL);
+		l->pos = l->len - rest.len;
 		l->line++;
 		if (line.len && line.text[line.len - 1] == '\r')
 			line.len--;

@@ -79,7 +79,7 @@ static void refresh(struct coord_group *g, const struct metadata_group *mg)
 	struct group_settings set;
 	struct group_config config;
 
-	group_config_merge(&mg->own, metadata_version(metalog_state(g->c->host->meta)), &config);
+	group_config_merge(&mg->own, metadata_version(host_metadata(g->c->host)), &config);
 	coord_settings_of(&config, &set);
 	group_set_settings(g->core, &set);
 	g->be.uid = mg->uid;
@@ -173,7 +173,7 @@ static struct coord_group *add(struct coordinator *c, const struct metadata_grou
 	memcpy(g->be.id, mg->id, 16);
 	g->be.hash = coordinator_hash(mg->trash.home ?: mg->name);
 	g->is_quarantined = quarantine_has(OF_GROUPS, mg->name);
-	group_config_merge(&mg->own, metadata_version(metalog_state(c->host->meta)), &config);
+	group_config_merge(&mg->own, metadata_version(host_metadata(c->host)), &config);
 	coord_settings_of(&config, &set);
 	g->core = group_new(mg->name, mg->id, &set);
 	coord_roster_init(c, g);
@@ -213,7 +213,7 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 
 void coordinator_on_replaced(struct coordinator *c)
 {
-	struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 	struct coord_group *moved = NULL;
 
 	for (uint32_t i = c->group_cnt; i-- > 0;) {
@@ -258,7 +258,7 @@ void coordinator_on_applied(struct coordinator *c, const struct metadata_result 
 			    struct completion *token)
 {
 	const struct metadata_group *mg =
-		metadata_find_group_id(metalog_state(c->host->meta), res->group_id);
+		metadata_find_group_id(host_metadata(c->host), res->group_id);
 	struct coord_group *g = res->err ? NULL : find_changed(c, res);
 	struct be_why why = { 0 };
 
@@ -662,7 +662,7 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 		     struct coordinator **ret, char *sentence)
 {
 	struct coordinator *c = calloc(1, sizeof(*c));
-	struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	int r;
 
 	if (!c)

@@ -43,7 +43,7 @@ int access_dlq(struct coordinator *c, const struct be_group *g, const struct be_
 	struct acl_object on;
 
 	if (caller->uid == g->uid ||
-	    !metadata_new_dlq(metalog_state(c->host->meta), g->id, cmd, name, &on))
+	    !metadata_new_dlq(host_metadata(c->host), g->id, cmd, name, &on))
 		return 0;
 	return host_check_caller(c->host, caller, &on, ACL_WRITE, MAY_WRITE, why);
 }

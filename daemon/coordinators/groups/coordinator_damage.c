@@ -41,12 +41,6 @@ static void lost_put(struct coord_damage *d, const struct lost *l)
 		buf_put(&d->lost, l, sizeof(*l));
 }
 
-void coord_damage_init(struct coord_damage *d)
-{
-	*d = (struct coord_damage){ 0 };
-	buf_init(&d->lost);
-}
-
 void coord_damage_fini(struct coord_damage *d)
 {
 	buf_fini(&d->lost);

@@ -19,7 +19,7 @@
 static void inherit_tiering(struct host *host, struct coord_group *g, const struct be_topic *from,
 			    const struct be_topic *to)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct metadata_topic *source = metadata_find_topic_id(md, from->id);
 	const struct metadata_topic *dlq = metadata_find_topic_id(md, to->id);
 	struct be_caller owner = { .uid = g->be.uid, .gid = g->be.gid };
@@ -85,7 +85,7 @@ static int limit_readers(const struct host *host, const struct be_topic *from,
 static int restrict_existing(struct host *host, struct coord_group *g, const struct be_topic *from,
 			     const struct be_topic *to, struct be_why *why)
 {
-	const struct metadata_topic *t = metadata_find_topic_id(metalog_state(host->meta), to->id);
+	const struct metadata_topic *t = metadata_find_topic_id(host_metadata(host), to->id);
 	struct acl_object dlq = *ACL_OBJECT(ACL_TOPIC, to);
 	struct metadata_cmd cmd;
 	int r;
@@ -112,8 +112,7 @@ static int restrict_existing(struct host *host, struct coord_group *g, const str
 int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_topic *from,
 		 struct be_topic **ret, struct be_why *why)
 {
-	const struct metadata_group *mg =
-		metadata_find_group_id(metalog_state(c->host->meta), g->be.id);
+	const struct metadata_group *mg = metadata_find_group_id(host_metadata(c->host), g->be.id);
 	struct be_caller owner = { .uid = g->be.uid, .gid = g->be.gid };
 	struct be_why denial;
 	char name[TOPIC_NAME_MAX + 1], sentence[SENTENCE_MAX] = "";

@@ -85,7 +85,7 @@ bool coordinator_can_spread(struct host *host)
 
 bool coordinator_wants_spread(const struct coordinator *c)
 {
-	const struct metadata *md = metalog_state(c->host->meta);
+	const struct metadata *md = host_metadata(c->host);
 
 	return (c->group_cnt >= SPREAD_GROUPS_MIN || metadata_balance(md)->wants_shards ||
 		metadata_keeper_cnt(md) >= SPREAD_BROKERS_MIN) &&
@@ -187,11 +187,11 @@ void coordinator_place(struct coordinator *c)
 
 	/* The switch needs a coordinator, even if the cluster has only resumable producers. */
 	if (!t && c->host->fs && c->host->ops->controller(c->host) == c->host->options->node &&
-	    (metadata_balance(metalog_state(c->host->meta))->wants_shards ||
+	    (metadata_balance(host_metadata(c->host))->wants_shards ||
 	     host_topic_find(c->host, "__transaction_state")) &&
 	    coordinator_wants_spread(c))
 		coord_make_topic(c);
-	if (t && c->shard_cnt < t->part_cnt && metadata_is_spread(metalog_state(c->host->meta))) {
+	if (t && c->shard_cnt < t->part_cnt && metadata_is_spread(host_metadata(c->host))) {
 		tenure_resign(&c->shards[0]);
 		coord_set_shards(c, t->part_cnt);
 	}

@@ -655,7 +655,6 @@ MUST_CHECK int coord_know_ends(struct coordinator *c, struct coord_group *g);
 void coord_line(struct coordinator *c, struct be_member *m, struct buf *out);
 
 /* coordinator_damage.c */
-void coord_damage_init(struct coord_damage *d);
 void coord_damage_fini(struct coord_damage *d);
 /* The records from offset `from` up to `to` cannot be read: told at once. */
 void coord_damage_found(struct coordinator *c, struct coord_damage *d, const struct be_partition *p,

@@ -46,7 +46,7 @@ void coord_wake_letters(struct coordinator *c, struct coord_group *g, const stru
 
 	if (!g->asked_for_dlq)
 		return;
-	mg = metadata_find_group_id(metalog_state(c->host->meta), g->be.id);
+	mg = metadata_find_group_id(host_metadata(c->host), g->be.id);
 	if (!mg || group_config_dlq(&mg->own, g->be.name, name, sentence) || strcmp(name, t->name))
 		return;
 	g->asked_for_dlq = false;

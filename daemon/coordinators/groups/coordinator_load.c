@@ -415,8 +415,6 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 
 	if (!t)
 		return 0;
-	buf_init(&l.intents);
-	coord_damage_init(&l.damage);
 	list_init(&l.ghosts);
 	r = c->hooks->on_loaded(c, shard,
 				load_states(c, load_all(&l, t, shard, sentence), sentence));

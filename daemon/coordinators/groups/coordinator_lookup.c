@@ -40,7 +40,7 @@ uint32_t coordinator_route(struct coordinator *c, const char *name)
 
 struct coord_group *coord_find_id(struct coordinator *c, const uint8_t id[16])
 {
-	const struct metadata_group *mg = metadata_find_group_id(metalog_state(c->host->meta), id);
+	const struct metadata_group *mg = metadata_find_group_id(host_metadata(c->host), id);
 
 	return mg ? coord_find(c, mg->trash.key ?: mg->name) : NULL;
 }

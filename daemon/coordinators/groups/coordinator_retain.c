@@ -55,7 +55,7 @@ static void broadcast(struct host *host, struct buf *message)
 	const struct metadata_broker *b;
 
 	if (message->len && !buf_err(message) && message->len <= MESSAGE_MAX_LIMIT)
-		for (uint32_t i = 0; (b = metadata_broker_at(metalog_state(host->meta), i)); i++)
+		for (uint32_t i = 0; (b = metadata_broker_at(host_metadata(host), i)); i++)
 			if (b->is_live && b->node != host->options->node)
 				host->ops->forward(host, b->node, &head, message->data,
 						   message->len);
@@ -109,7 +109,7 @@ void coordinator_on_unfinished(struct coordinator *c, uint32_t node, const void 
 
 		if (in.err)
 			return;
-		mg = metadata_find_group_id(metalog_state(c->host->meta), id);
+		mg = metadata_find_group_id(host_metadata(c->host), id);
 		g = mg ? coord_find(c, mg->name) : NULL;
 		if (!g || coordinator_node_of(c, &g->be) != node)
 			continue;
@@ -166,8 +166,7 @@ static int64_t unfinished_offset(const struct coord_group *g, const struct be_to
 	if (host->mono_us / 1000 < g->report_end_ms)
 		return reported_offset(g, t, partition);
 	/* An older coordinator never reports, and would stop retention for the whole upgrade. */
-	if (host->cluster &&
-	    metadata_version(metalog_state(host->meta)) < SINCE_FORWARDED_UNFINISHED)
+	if (host->cluster && metadata_version(host_metadata(host)) < SINCE_FORWARDED_UNFINISHED)
 		return INT64_MAX;
 	return 0;
 }
@@ -175,7 +174,7 @@ static int64_t unfinished_offset(const struct coord_group *g, const struct be_to
 static bool is_dead_letter_topic(const struct coord_group *g, const struct be_topic *t)
 {
 	const struct metadata_group *mg =
-		metadata_find_group_id(metalog_state(g->c->host->meta), g->be.id);
+		metadata_find_group_id(host_metadata(g->c->host), g->be.id);
 
 	return mg && group_config_has_dlq(&mg->own, g->be.name, t->name);
 }

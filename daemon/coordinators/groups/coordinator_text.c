@@ -238,13 +238,12 @@ static int get_lag(struct coordinator *c, struct coord_group *g, const struct id
 
 static void put_config(struct coordinator *c, struct coord_group *g, struct buf *out)
 {
-	const struct metadata_group *mg =
-		metadata_find_group_id(metalog_state(c->host->meta), g->be.id);
+	const struct metadata_group *mg = metadata_find_group_id(host_metadata(c->host), g->be.id);
 	struct group_config config;
 
 	if (!mg)
 		return;
-	group_config_merge(&mg->own, metadata_version(metalog_state(c->host->meta)), &config);
+	group_config_merge(&mg->own, metadata_version(host_metadata(c->host)), &config);
 	group_config_print(&config, g->be.name, out);
 }
 

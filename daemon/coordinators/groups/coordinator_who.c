@@ -210,7 +210,7 @@ void coord_put_process(const struct coordinator *c, int32_t pid, uint32_t node, 
 	if (*host)
 		put_text("host", host, out);
 	/* The node ID of a client-only mount is random. */
-	if (metadata_find_broker(metalog_state(c->host->meta), node))
+	if (metadata_find_broker(host_metadata(c->host), node))
 		put_known("broker", node, out);
 }
 

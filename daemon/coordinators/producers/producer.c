@@ -235,11 +235,6 @@ int producer_state_decode(const void *data, size_t len, struct producer_state *r
 	return 0;
 }
 
-static bool is_named(const uint8_t *name, uint32_t len, const char *wanted)
-{
-	return len == strlen(wanted) && !memcmp(name, wanted, len);
-}
-
 void producer_headers_decode(const void *data, size_t len, struct producer_headers *ret)
 {
 	uint32_t name_len, value_len;
@@ -249,18 +244,19 @@ void producer_headers_decode(const void *data, size_t len, struct producer_heade
 	*ret = (struct producer_headers){ .epoch = -1 };
 	cur_init(&c, data, len);
 	while (cur_left(&c) && !record_header_next(&c, &name, &name_len, &value, &value_len)) {
-		if (value_len == sizeof(int32_t) && is_named(name, name_len, PRODUCER_EPOCH_HEADER))
+		const struct word key = { (const char *)name, name_len };
+
+		if (value_len == sizeof(int32_t) && word_is(key, PRODUCER_EPOCH_HEADER))
 			ret->epoch = (int32_t)le32_load(value);
-		if (value_len == PRODUCER_ORIGIN_LEN &&
-		    is_named(name, name_len, PRODUCER_ORIGIN_HEADER))
+		if (value_len == PRODUCER_ORIGIN_LEN && word_is(key, PRODUCER_ORIGIN_HEADER))
 			ret->origin = (struct producer_origin){ true, le32_load(value),
 								le64_load(value + 4) };
-		if (value_len != RECORD_NULL && is_named(name, name_len, PRODUCER_RECEIPTS_HEADER))
+		if (value_len != RECORD_NULL && word_is(key, PRODUCER_RECEIPTS_HEADER))
 			cur_init(&ret->receipts, value, value_len);
-		if (value_len != RECORD_NULL && is_named(name, name_len, PRODUCER_START_HEADER))
+		if (value_len != RECORD_NULL && word_is(key, PRODUCER_START_HEADER))
 			cur_init(&ret->start, value, value_len);
 		if (value_len == RECORD_NULL || value_len < 2 * sizeof(uint64_t) ||
-		    !is_named(name, name_len, PRODUCER_UPLOADED_HEADER))
+		    !word_is(key, PRODUCER_UPLOADED_HEADER))
 			continue;
 		cur_init(&ret->needs, value, value_len);
 		get_at(&ret->needs, &ret->uploaded);

@@ -19,7 +19,7 @@ struct producer_need {
 static const struct metadata_remote *remote_of(const struct producer *p)
 {
 	const struct metadata_topic *t =
-		metadata_find_topic_id(metalog_state(p->all->host->meta), p->topic->id);
+		metadata_find_topic_id(host_metadata(p->all->host), p->topic->id);
 
 	return t ? t->remote : NULL;
 }

@@ -186,7 +186,6 @@ static int decode(const struct producer *p, const char *data, size_t len, struct
 			       .parts = calloc(cnt, sizeof(*ret->parts)),
 			       .first = calloc(p->topic->part_cnt, sizeof(*ret->first)),
 			       .next = calloc(cnt, sizeof(*ret->next)) };
-	buf_init(&ret->arena);
 	r = ret->recs && ret->jsons && ret->parts && ret->first && ret->next
 		    ? parse(data, len, ret, why)
 		    : -ENOMEM;

@@ -130,7 +130,7 @@ static int propose_topic(struct host *host, const char *name, uint32_t partition
 	host_state_topic(host, name, partition_cnt, &cmd);
 	r = disk_random(host->disk, cmd.topic_id, 16);
 	if (metadata_role_of_name(name) == ROLE_PRODUCER_SHARDS)
-		metadata_choose_name(metalog_state(host->meta), ROLE_PRODUCER_SHARDS, &cmd);
+		metadata_choose_name(host_metadata(host), ROLE_PRODUCER_SHARDS, &cmd);
 	return r ? r : host_propose(host, &cmd, NULL, NULL);
 }
 
@@ -191,7 +191,7 @@ uint32_t be_producer_node(struct host *host, uint32_t shard, bool is_asked)
 
 	PRE(shard < shards->cnt);
 	if (is_asked && shards->cnt == 1 && !host_topic_find(host, PRODUCERS_TOPIC)) {
-		if (metadata_is_spread(metalog_state(host->meta)))
+		if (metadata_is_spread(host_metadata(host)))
 			create_shards(shards);
 		else if (!shards->is_creating)
 			shards->is_creating =
@@ -204,7 +204,7 @@ uint32_t be_producer_node(struct host *host, uint32_t shard, bool is_asked)
 static int spread(struct producer_shards *shards)
 {
 	struct be_topic *t =
-		host_topic_find(shards->host, metadata_role_topic(metalog_state(shards->host->meta),
+		host_topic_find(shards->host, metadata_role_topic(host_metadata(shards->host),
 								  ROLE_PRODUCER_SHARDS));
 	struct producers *v;
 
@@ -228,7 +228,7 @@ static int spread(struct producer_shards *shards)
 static void step_tenures(struct producer_shards *shards)
 {
 	const struct host *host = shards->host;
-	uint64_t index = metadata_applied_index(metalog_state(host->meta));
+	uint64_t index = metadata_applied_index(host_metadata(host));
 
 	if (index == shards->placed_index && host->mono_us / 1000 < shards->place_ms)
 		return;
@@ -252,7 +252,7 @@ void producers_place(struct producer_shards *shards)
 	producers_import_step(shards);
 	step_tenures(shards);
 	if (shards->cnt == 1 && tenure_is_held(&shards->first.tenure) &&
-	    metadata_is_spread(metalog_state(shards->host->meta)))
+	    metadata_is_spread(host_metadata(shards->host)))
 		create_shards(shards);
 }
 

@@ -102,7 +102,7 @@ static int create_data_topic(struct host *host, uint32_t partition_cnt, struct c
 	};
 	int r = disk_random(host->disk, cmd.topic_id, 16);
 
-	metadata_choose_name(metalog_state(host->meta), ROLE_TRANSACTION_DATA, &cmd);
+	metadata_choose_name(host_metadata(host), ROLE_TRANSACTION_DATA, &cmd);
 	return r ? r : host_propose(host, &cmd, token, NULL);
 }
 

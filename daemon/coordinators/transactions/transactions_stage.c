@@ -22,7 +22,7 @@
 
 struct be_partition *txn_data_log(struct transactions *all, uint32_t partition)
 {
-	const struct metadata *md = metalog_state(all->host->meta);
+	const struct metadata *md = host_metadata(all->host);
 	struct be_topic *t =
 		host_topic_find(all->host, metadata_role_topic(md, ROLE_TRANSACTION_DATA));
 

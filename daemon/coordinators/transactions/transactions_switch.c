@@ -28,7 +28,7 @@
 
 bool transactions_use_holds(const struct transactions *all)
 {
-	const struct metadata *md = metalog_state(all->host->meta);
+	const struct metadata *md = host_metadata(all->host);
 
 	return all->host->cluster && (metadata_balance(md)->wants_shards || metadata_is_spread(md));
 }
@@ -275,7 +275,7 @@ static void propose(struct txn_shards *shards, struct metadata_cmd *cmd)
 static bool grow_data_topic(struct txn_shards *shards, uint32_t cnt)
 {
 	const struct be_topic *data =
-		host_topic_find(shards->host, metadata_role_topic(metalog_state(shards->host->meta),
+		host_topic_find(shards->host, metadata_role_topic(host_metadata(shards->host),
 								  ROLE_TRANSACTION_DATA));
 	struct metadata_cmd cmd;
 
@@ -291,7 +291,7 @@ static bool grow_data_topic(struct txn_shards *shards, uint32_t cnt)
 
 static void prepare(struct txn_shards *shards, const struct be_topic *t)
 {
-	const struct metadata *md = metalog_state(shards->host->meta);
+	const struct metadata *md = host_metadata(shards->host);
 	struct txn_switch *sw = &shards->change;
 
 	if (metadata_is_spread(md)) {
@@ -378,7 +378,7 @@ void txn_switch_step(struct txn_shards *shards)
 		return;
 	sw->due_ms = host_round_ms(shards->host) + POLL_MS;
 	t = host_topic_find(shards->host, OFFSETS_TOPIC);
-	if (!has_same_term(sw, t) || metadata_is_spread(metalog_state(shards->host->meta)))
+	if (!has_same_term(sw, t) || metadata_is_spread(host_metadata(shards->host)))
 		sw->step = SWITCH_NONE;
 	if (sw->step != SWITCH_NONE)
 		advance(shards, t);

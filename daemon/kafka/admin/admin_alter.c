@@ -189,7 +189,7 @@ static void alter_broker(struct admin_job *job, struct admin_item *item)
 	if (!settings_find_broker(job, item, &cmd.node))
 		return;
 	/* A client-only mount has no settings of its own. */
-	current = metadata_find_overrides(metalog_state(job->r->host->meta), cmd.node);
+	current = metadata_find_overrides(host_metadata(job->r->host), cmd.node);
 	current = current ? current : &none;
 	settings_init_broker(&s, job->r->host, cmd.node, replaces ? &none : current);
 	for (int32_t cnt = in_cnt(&q); cnt > 0; cnt--) {
@@ -203,7 +203,7 @@ static void alter_broker(struct admin_job *job, struct admin_item *item)
 	/* Until an upgrade is finalized, a command must not name its new settings. */
 	for (unsigned i = 0; replaces && OVERRIDE_KAFKAS >> i; i++)
 		if (override_setting(i).override_since <=
-		    metadata_version(metalog_state(job->r->host->meta)))
+		    metadata_version(host_metadata(job->r->host)))
 			cmd.override_mask |= 1ULL << i;
 	if (!item->error && cmd.override_mask && !is_needless(job->r->host, &cmd, current))
 		admin_propose(job, item, &cmd, ERROR_INVALID_REQUEST);

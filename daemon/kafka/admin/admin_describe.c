@@ -122,9 +122,9 @@ static void add_broker_values(struct entry *e, const struct host *host,
 	int64_t def = v->setting->def;
 
 	if (v->setting->choices == topic_compression_choices)
-		def = metadata_default_compression(metalog_state(host->meta));
+		def = metadata_default_compression(host_metadata(host));
 	if (!strcmp(v->setting->name, "log.storage.format"))
-		def = metadata_default_storage(metalog_state(host->meta));
+		def = metadata_default_storage(host_metadata(host));
 	if (v->is_set)
 		add_number(e, v->setting->name, v->setting, v->num, SOURCE_STATIC);
 	if (v->has_default)
@@ -153,7 +153,7 @@ static void add_coarser_units(struct entry *e, const char *name, const struct ho
 /* Adds the dynamic values of a broker setting: that of the node, and that of all brokers. */
 static void add_overrides(struct entry *e, const struct host *host, const char *name, uint32_t node)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct broker_overrides *own = node ? metadata_find_overrides(md, node) : NULL;
 	const struct broker_overrides *common = metadata_find_overrides(md, 0);
 	int idx = override_find(name, strlen(name));
@@ -285,7 +285,7 @@ void settings_out_created(struct call *q, const struct host *host, const struct 
 
 static void describe_topic(struct admin_job *job, struct admin_item *item, struct report *rep)
 {
-	const struct metadata *md = metalog_state(rep->host->meta);
+	const struct metadata *md = host_metadata(rep->host);
 	const struct metadata_topic *mt;
 	struct settings settings;
 	struct layout layout;
@@ -314,7 +314,7 @@ unsigned settings_default_factor(const struct host *host)
 	static const struct metadata_topic unset;
 	unsigned factor = config_factor(&host->options->config);
 
-	return factor ? factor : metadata_factor(metalog_state(host->meta), &unset);
+	return factor ? factor : metadata_factor(host_metadata(host), &unset);
 }
 
 bool settings_find_broker(struct admin_job *job, struct admin_item *item, uint32_t *ret)
@@ -580,7 +580,7 @@ void admin_list_config_resources(struct request *r)
 {
 	const int known = RESOURCE_TOPIC | RESOURCE_BROKER | RESOURCE_LOGGER |
 			  RESOURCE_CLIENT_METRICS | RESOURCE_GROUP;
-	const struct metadata *md = metalog_state(r->host->meta);
+	const struct metadata *md = host_metadata(r->host);
 	struct admin_job *job = admin_begin(r, NULL);
 	struct call *q = &r->q;
 	int32_t cnt = q->version >= 1 ? in_cnt(q) : 0;

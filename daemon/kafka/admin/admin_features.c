@@ -31,8 +31,7 @@ static void in_update(struct call *q, struct update *ret)
 static int check_update(const struct request *r, const struct update *u,
 			char ret_message[SENTENCE_MAX])
 {
-	int level =
-		api_feature_level(u->name, metadata_has_new_gateways(metalog_state(r->host->meta)));
+	int level = api_feature_level(u->name, metadata_has_new_gateways(host_metadata(r->host)));
 	int len = (int)MIN(u->name.len, (size_t)64);
 
 	if (u->type < TYPE_UPGRADE || u->type > TYPE_UNSAFE_DOWNGRADE)

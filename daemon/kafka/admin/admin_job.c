@@ -248,7 +248,7 @@ int admin_authorize(const struct request *r, enum acl_op op, struct be_why *why)
 
 const struct metadata_topic *admin_find_topic(struct admin_job *job, struct admin_item *item)
 {
-	const struct metadata *md = metalog_state(job->r->host->meta);
+	const struct metadata *md = host_metadata(job->r->host);
 	const struct metadata_topic *t = NULL;
 	char name[TOPIC_TEXT_LEN];
 

@@ -98,7 +98,7 @@ static void elect(struct admin_job *job, struct admin_item *item)
 /* Adds the partitions that need an election. The names must outlive the topics. */
 static void add_all_topics(struct admin_job *job)
 {
-	const struct metadata *md = metalog_state(job->r->host->meta);
+	const struct metadata *md = host_metadata(job->r->host);
 	const struct metadata_topic *t;
 	struct admin_item *item;
 
@@ -186,7 +186,7 @@ static unsigned common_factor(struct admin_job *job, const struct admin_item *to
 static bool take_cancellation(struct admin_job *job, struct admin_item *item,
 			      const struct metadata_topic *t, struct metadata_assign *a)
 {
-	const struct metadata *md = metalog_state(job->r->host->meta);
+	const struct metadata *md = host_metadata(job->r->host);
 	const struct metadata_partition *p = t->partitions ? &t->partitions[a->partition] : NULL;
 
 	if (!p || (!p->leaving && !metadata_adding(md, p)))
@@ -252,7 +252,7 @@ static void reassign(struct admin_job *job, struct admin_item *topic)
 			   METADATA_ASSIGN_MAX);
 		return;
 	}
-	factor = metadata_factor(metalog_state(job->r->host->meta), t);
+	factor = metadata_factor(host_metadata(job->r->host), t);
 	wanted = job->allows_factor_change ? common_factor(job, topic, t) : 0;
 	if (wanted && wanted != factor)
 		set_factor(&cmd, wanted);
@@ -357,7 +357,7 @@ static bool out_moves(struct call *q, const struct metadata_topic *t,
 
 void admin_list_reassignments(struct request *r)
 {
-	const struct metadata *md = metalog_state(r->host->meta);
+	const struct metadata *md = host_metadata(r->host);
 	struct admin_job *job = admin_begin(r, NULL);
 	struct call *q = &r->q, nested = *q;
 	const struct metadata_topic *t;

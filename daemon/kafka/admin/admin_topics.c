@@ -128,7 +128,7 @@ static void in_creation(struct call *q, struct creation *c)
 static bool take_name(struct admin_job *job, struct admin_item *item, struct metadata_cmd *cmd)
 {
 	struct host *host = job->r->host;
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	char message[SENTENCE_MAX];
 	int err;
 

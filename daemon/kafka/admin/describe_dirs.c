@@ -68,7 +68,7 @@ static void add(struct listing *l, struct be_partition *p)
 
 static void add_all(struct listing *l)
 {
-	struct metadata *md = metalog_state(l->request->host->meta);
+	const struct metadata *md = host_metadata(l->request->host);
 	const struct metadata_topic *mt;
 
 	for (uint32_t i = 0; (mt = metadata_live_topic_at(md, i)); i++) {
@@ -189,7 +189,7 @@ static void out_directory(struct request *r, struct buf *entries)
 {
 	struct host *host = r->host;
 	const struct metadata_broker *self =
-		metadata_find_broker(metalog_state(host->meta), host->options->node);
+		metadata_find_broker(host_metadata(host), host->options->node);
 	struct call *q = &r->q;
 
 	out_error(q, ERROR_NONE);
@@ -244,7 +244,7 @@ void describe_log_dirs(struct request *r)
 static int check_replica(const struct host *host, const struct be_topic *t, int32_t number,
 			 bool is_alone)
 {
-	const struct metadata_topic *mt = metadata_find_topic_id(metalog_state(host->meta), t->id);
+	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(host), t->id);
 
 	if (!mt || !topic_partition(t, number))
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;

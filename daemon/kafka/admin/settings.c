@@ -249,7 +249,7 @@ void settings_init_broker(struct settings *s, const struct host *host, uint32_t 
 
 	*s = (struct settings){ 0 };
 	if (node)
-		config_override(&inherited, metadata_find_overrides(metalog_state(host->meta), 0));
+		config_override(&inherited, metadata_find_overrides(host_metadata(host), 0));
 	config_topic_defaults(&inherited, &s->defaults);
 	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
 		enum topic_setting setting;

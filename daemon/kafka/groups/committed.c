@@ -1,6 +1,7 @@
 /* OffsetFetch. */
 #include "daemon/kafka/groups/group_job.h"
 
+#include "lib/base/sort.h"
 #include "lib/protocol/offset_list.h"
 
 #include <stdlib.h>
@@ -33,12 +34,9 @@ static void add_place(void *places, struct be_topic *t, uint32_t partition)
 /* Returns their number. */
 static size_t sort_places(struct call *q, struct buf *places)
 {
-	size_t cnt = places->len / sizeof(struct place);
-
 	q->in.err = q->in.err ?: places->err;
-	if (cnt)
-		qsort(places->data, cnt, sizeof(struct place), by_place);
-	return cnt;
+	buf_sort(places, sizeof(struct place), by_place);
+	return places->len / sizeof(struct place);
 }
 
 static void in_fetch(struct call *q, struct fetch *f)

@@ -216,7 +216,7 @@ static void on_forwarded(struct request *r)
 static bool may_be_too_new(const struct request *r)
 {
 	return r->host->cluster && api_is_about_shares(r->q.key) &&
-	       metadata_version(metalog_state(r->host->meta)) < SINCE_SHARE_ITEMS;
+	       metadata_version(host_metadata(r->host)) < SINCE_SHARE_ITEMS;
 }
 
 static void route(struct request *r)
@@ -250,7 +250,7 @@ static void route(struct request *r)
 
 static uint64_t applied_index(const struct host *host)
 {
-	return metadata_applied_index(metalog_state(host->meta));
+	return metadata_applied_index(host_metadata(host));
 }
 
 /* Returns the index of the metadata that the sender had applied. */

@@ -157,7 +157,7 @@ void groups_list(struct request *r)
 
 	if (!j)
 		return;
-	if (metadata_group_cnt(metalog_state(r->host->meta)))
+	if (metadata_group_cnt(host_metadata(r->host)))
 		j->left_cnt = (int32_t)coordinator_shard_cnt(r->host->groups);
 	j->flag = j->left_cnt > 1;
 	ask_next(r);

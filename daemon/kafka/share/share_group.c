@@ -127,7 +127,7 @@ bool share_may_see(const struct request *r, const struct be_group *g, struct be_
 
 void share_put_config(const struct host *host, const struct be_group *g, struct buf *out)
 {
-	const struct metadata *md = metalog_state(host->meta);
+	const struct metadata *md = host_metadata(host);
 	const struct metadata_group *stored = g ? metadata_find_group_id(md, g->id) : NULL;
 	struct group_config config;
 

@@ -110,8 +110,8 @@ bool metadata_has_links(const struct metadata *md)
 
 static void put_link(struct buf *out, const struct metadata_link *l)
 {
-	metadata_put_str(out, l->name);
-	metadata_put_str(out, l->source);
+	buf_put_word8(out, word_of(l->name));
+	buf_put_word8(out, word_of(l->source));
 	buf_put_le64(out, l->serial);
 	buf_put_le64(out, l->version);
 	buf_put_le64(out, (uint64_t)l->created_ms);
@@ -198,7 +198,7 @@ static void put_mirror(struct buf *out, const struct metadata_mirror *m, uint32_
 {
 	buf_put_le64(out, m->link);
 	buf_put_le64(out, m->version);
-	metadata_put_str(out, m->source);
+	buf_put_word8(out, word_of(m->source));
 	buf_put(out, m->source_id, 16);
 	buf_put_u8(out, (uint8_t)m->state);
 	buf_put_u8(out, m->is_failover | m->is_demoted << 1);
