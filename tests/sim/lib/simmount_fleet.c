@@ -28,7 +28,7 @@ static int64_t disk_time_us(struct fleet_broker *b)
 	return b->slowness ? MIN(us * b->slowness, SLOWEST_US) : us;
 }
 
-static struct fleet_broker *broker_of(struct simmount *m)
+static struct fleet_broker *fleet_broker_of(struct simmount *m)
 {
 	return CONTAINER_OF(m, struct fleet_broker, m);
 }
@@ -98,7 +98,7 @@ static int look_around(struct fleet_broker *b, struct pollfd *fds, nfds_t cnt)
 
 static int wait_for(struct simmount *m, struct pollfd *fds, nfds_t cnt, int timeout_ms)
 {
-	struct fleet_broker *b = broker_of(m);
+	struct fleet_broker *b = fleet_broker_of(m);
 
 	if (is_gone(b)) {
 		/* A dead broker serves no requests, and advances only its own clock. */
@@ -117,7 +117,7 @@ static int wait_for(struct simmount *m, struct pollfd *fds, nfds_t cnt, int time
 
 static void looked(struct simmount *m)
 {
-	struct fleet_broker *b = broker_of(m);
+	struct fleet_broker *b = fleet_broker_of(m);
 
 	b->looks++;
 	if (!b->hold_at || --b->hold_at || is_gone(b))
