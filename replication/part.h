@@ -28,6 +28,7 @@
 #include "lib/record/batch.h"
 
 #include <stdbool.h>
+#include <stdio.h>
 #include <sys/uio.h>
 
 struct compressed;
@@ -50,8 +51,12 @@ struct be_why {
 	uint64_t unique;
 };
 
-/* Writes the message, and returns `err`. */
-int why_fail(struct be_why *why, int err, const char *fmt, ...) PRINTF_LIKE(3, 4);
+/* Writes the message, and has the result `err`, like sentence_fail(). */
+#define why_fail(why, err, ...)                                                                    \
+	({                                                                                         \
+		snprintf((why)->text, sizeof((why)->text), __VA_ARGS__);                           \
+		(err);                                                                             \
+	})
 
 struct part_view {
 	int64_t start, end; /* offsets */

@@ -7,11 +7,14 @@
 #include <stdio.h>
 #include <string.h>
 
-PRINTF_LIKE(2, 0) static void format(char ret_sentence[SENTENCE_MAX], const char *fmt, va_list ap)
+int sentence_refuse(char ret_sentence[SENTENCE_MAX], const char *fmt, ...)
 {
 	uint8_t *c = (uint8_t *)ret_sentence;
+	va_list ap;
 
+	va_start(ap, fmt);
 	vsnprintf(ret_sentence, SENTENCE_MAX, fmt, ap);
+	va_end(ap);
 	while (*c) {
 		size_t len = utf8_char_len(c, strlen((char *)c));
 
@@ -21,24 +24,5 @@ PRINTF_LIKE(2, 0) static void format(char ret_sentence[SENTENCE_MAX], const char
 		else
 			c += len;
 	}
-}
-
-int sentence_refuse(char ret_sentence[SENTENCE_MAX], const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	format(ret_sentence, fmt, ap);
-	va_end(ap);
 	return -EINVAL;
-}
-
-int sentence_fail(char ret_sentence[SENTENCE_MAX], int err, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	format(ret_sentence, fmt, ap);
-	va_end(ap);
-	return err;
 }

@@ -14,7 +14,12 @@
  * so that a parser can say `return sentence_refuse(...)`.
  */
 int sentence_refuse(char ret_sentence[SENTENCE_MAX], const char *fmt, ...) PRINTF_LIKE(2, 3);
-/* The same, but it returns `err`. */
-int sentence_fail(char ret_sentence[SENTENCE_MAX], int err, const char *fmt, ...) PRINTF_LIKE(3, 4);
+/* The same, but the result is `err`. As a macro, it lets the compiler see that this is a failure.
+ */
+#define sentence_fail(ret_sentence, err, ...)                                                      \
+	({                                                                                         \
+		sentence_refuse(ret_sentence, __VA_ARGS__);                                        \
+		(err);                                                                             \
+	})
 
 #endif
