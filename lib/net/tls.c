@@ -126,7 +126,8 @@ bool tls_refresh(struct tls *t, char ret_sentence[SENTENCE_MAX])
 		return false;
 	SSL_CTX_free(t->ctx);
 	t->ctx = ctx;
-	snprintf(ret_sentence, SENTENCE_MAX, "reloaded %s; new connections use it", t->path[OWN]);
+	snprintf(ret_sentence, SENTENCE_MAX, "reloaded %.250s; new connections use it",
+		 t->path[OWN]);
 	return true;
 }
 
