@@ -60,6 +60,7 @@ void range_close(struct fs *fs, struct handle *h)
 	buf_fini(&r->text);
 	part_unhold(r->held);
 	free(r->cached_stop);
+	free(r->seek);
 	free(r);
 	h->range = NULL;
 }
@@ -304,13 +305,16 @@ static void move_to(struct range *r, uint64_t off, uint64_t end)
 static int render(struct range *r, uint64_t off, uint64_t end)
 {
 	struct buf *piece = &r->walk.piece;
+	int err = range_approach(r, off);
 
+	if (err)
+		return err;
 	move_to(r, off, end);
 	while (r->verified_pos < end) {
 		const uint64_t start = r->walk.at->pos;
 		bool is_end;
-		int err = range_next_piece(r, &is_end);
 
+		err = range_next_piece(r, &is_end);
 		if (!err && r->walk.at->pos <= off)
 			r->text_pos = r->walk.at->pos;
 		else if (!err && start == r->text_pos + r->text.len && start < end + AHEAD_BYTES)

@@ -12,7 +12,7 @@
 
 #include "fusefs/file_ops.h"
 #include "fusefs/read/range.h"
-#include "fusefs/read/range_walk.h"
+#include "fusefs/read/range_seek.h"
 
 /* The relay stores these values. */
 enum range_phase {
@@ -59,6 +59,8 @@ struct range {
 	bool is_untrusted; /* a thin mount has supplied the state, so the index is not shared */
 	struct range_index index;
 	struct range_walk walk;
+	struct range_seek *seek; /* owned; an unfinished search, or NULL */
+	uint64_t seek_work;	 /* of all searches so far, in the unit of part_work() */
 
 	struct buf text; /* rendered bytes from text_pos on */
 	uint64_t text_pos;
@@ -87,13 +89,16 @@ uint64_t range_followed_size(const struct handle *h);
 struct iovec range_followed_bytes(const struct handle *h, uint64_t pos, size_t max);
 void range_read_followed(struct file_read *rd);
 
-/* range_size.c. The first three return -EINPROGRESS when the walk's work is used up. */
+/* range_size.c. The first four return -EINPROGRESS when the walk's work is used up. */
 /* Records where the range starts. Does nothing once the file has returned data. */
 MUST_CHECK int range_find_ends(struct fs *fs, struct handle *h);
 /* Advances to RANGE_SIZED or RANGE_SEQUENTIAL. Also returns -EAGAIN or an error. */
 MUST_CHECK int range_compute_size(struct fs *fs, struct handle *h);
 /* Renders the next piece into walk.piece, and compares it with the index or extends the index. */
 MUST_CHECK int range_next_piece(struct range *r, bool *ret_is_end);
+/* Makes the index start at or before this position. For lines without gaps, it also skips a long
+ * stretch between the last mark and that position. Also returns -EAGAIN or an error. */
+MUST_CHECK int range_approach(struct range *r, uint64_t off);
 /* Offers the index to the cache. */
 void range_share_index(struct fs *fs, const struct range *r);
 

@@ -26,7 +26,7 @@ struct range_mark {
 };
 
 struct range_index {
-	struct buf marks; /* owned; ordered by position, and the first is at position 0 */
+	struct buf marks; /* owned; ordered by position. In the cache, the first is at 0 */
 	uint32_t part_cnt;
 	uint64_t spacing;  /* the minimum distance between marks, except before the last one */
 	bool is_complete;  /* the last mark is the end of the range */

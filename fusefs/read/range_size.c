@@ -13,6 +13,8 @@
 #define MEASURE_WORK 512
 /* A shorter range is rendered in one slice, so caching its index would gain nothing. */
 #define CACHE_MIN_BYTES MIB
+/* After a seek backwards, the index starts at most this far before the read. */
+#define BACK_BYTES_MAX (4 * MIB)
 
 /* Sets the two parts of a key that change when a range is rendered differently. */
 static int get_versions(struct fs *fs, const struct handle *h, struct range_key *ret)
@@ -88,17 +90,6 @@ static int begin(struct fs *fs, struct handle *h)
 	return 0;
 }
 
-/* Avoids a request to another broker for the usual ends. */
-static int pos_of(struct be_partition *part, int64_t offset, uint64_t *ret)
-{
-	const struct part_view *v = part_view(part);
-
-	if (offset != v->start && offset != v->end)
-		return part_pos_of(part, offset, ret);
-	*ret = offset == v->end ? v->end_pos : v->start_pos;
-	return 0;
-}
-
 static int measure_partition(struct handle *h, uint32_t idx)
 {
 	struct range *r = h->range;
@@ -109,9 +100,9 @@ static int measure_partition(struct handle *h, uint32_t idx)
 
 	if (!cnt || h->key)
 		return 0;
-	err = pos_of(part, first, &from);
+	err = range_pos_of(part, first, &from);
 	if (!err)
-		err = pos_of(part, r->stop[idx], &to);
+		err = range_pos_of(part, r->stop[idx], &to);
 	/* The topic may have been compacted under an earlier configuration. */
 	if (!err && !r->may_have_gaps)
 		err = part_back_offsets(part, r->stop[idx], cnt, &first, &found);
@@ -154,6 +145,15 @@ static int make_key(struct fs *fs, struct handle *h)
 	return 0;
 }
 
+/* Replaces the index by one that starts at the walk's mark. */
+static int restart_index(struct range *r)
+{
+	buf_reset(&r->index.marks);
+	r->index = (struct range_index){ .marks = r->index.marks, .part_cnt = r->s.part_cnt };
+	r->must_seek = true;
+	return range_index_add(&r->index, r->walk.at, false);
+}
+
 /* Starts the index, with a copy of a cached one if possible. */
 static int begin_index(struct fs *fs, struct handle *h)
 {
@@ -177,10 +177,9 @@ static int begin_index(struct fs *fs, struct handle *h)
 		return 0;
 	}
 	seek_first(r);
-	err = range_index_add(&r->index, r->walk.at, false);
+	err = restart_index(r);
 	if (!err)
 		r->s.phase = RANGE_SIZING;
-	r->must_seek = true;
 	return err;
 }
 
@@ -265,8 +264,42 @@ int range_next_piece(struct range *r, bool *ret_is_end)
 void range_share_index(struct fs *fs, const struct range *r)
 {
 	if (r->is_cacheable && !r->is_untrusted && r->s.phase >= RANGE_SIZING &&
-	    r->index.marks.len && range_index_last(&r->index)->pos >= CACHE_MIN_BYTES)
+	    r->index.marks.len && !range_index_at(&r->index, 0)->pos &&
+	    range_index_last(&r->index)->pos >= CACHE_MIN_BYTES)
 		range_cache_put(&fs->ranges, &r->key, &r->index, r->stop);
+}
+
+int range_approach(struct range *r, uint64_t off)
+{
+	const uint64_t last = range_index_last(&r->index)->pos;
+	const bool is_before = off < range_index_at(&r->index, 0)->pos;
+	const int64_t work_left = r->walk.work_left;
+	int err;
+
+	if (!r->s.is_dense ||
+	    (!is_before && off <= last + r->index.spacing + 4 * range_seek_slack(r->s.part_cnt)))
+		return 0;
+	/* A program that jumps around is better served by a complete index, so the searches
+	 * together never cost much more than building one. */
+	if (r->seek_work > r->s.size / 32 || !range_seek_is_possible(&r->walk, r->first)) {
+		if (!is_before)
+			return 0;
+		seek_first(r);
+		return restart_index(r);
+	}
+	/* A program that reads backwards gets an index that is twice as long each time. */
+	err = range_seek(&r->seek, &r->walk, r->first,
+			 is_before ? off - MIN(off, MIN(last - off, (uint64_t)BACK_BYTES_MAX))
+				   : off);
+	r->seek_work += (uint64_t)(work_left - r->walk.work_left);
+	if (err == -EINPROGRESS || err == -EAGAIN)
+		return err;
+	free(r->seek);
+	r->seek = NULL;
+	if (err)
+		return err;
+	r->seek_work += (off - r->walk.at->pos) / 32;
+	return restart_index(r);
 }
 
 /* Compaction can change a range at any moment, also between the fstat and the first read of `cat`.

@@ -8,6 +8,16 @@
 
 #define NONE UINT32_MAX
 
+int range_pos_of(struct be_partition *part, int64_t offset, uint64_t *ret)
+{
+	const struct part_view *v = part_view(part);
+
+	if (offset != v->start && offset != v->end)
+		return part_pos_of(part, offset, ret);
+	*ret = offset == v->end ? v->end_pos : v->start_pos;
+	return 0;
+}
+
 int range_walk_init(struct range_walk *w)
 {
 	w->at = calloc(1, range_mark_len(w->cnt));

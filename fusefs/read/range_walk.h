@@ -44,6 +44,9 @@ static inline struct be_partition *range_part(const struct handle *h, uint32_t i
 	return h->part ? h->part : h->topic->parts[idx];
 }
 
+/* Like part_pos_of(), but avoids a request to another broker for the usual ends. */
+MUST_CHECK int range_pos_of(struct be_partition *part, int64_t offset, uint64_t *ret);
+
 /* The caller has set the fields up to is_counted, and zeroed the others. Fails with -ENOMEM. */
 MUST_CHECK int range_walk_init(struct range_walk *w);
 void range_walk_fini(struct range_walk *w);
