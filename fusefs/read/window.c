@@ -72,9 +72,15 @@ static int record_time(struct be_partition *part, int64_t off, int64_t *ret_ts, 
 /* The last record before off that is there; -ENODATA: there is none. */
 static int record_before(struct be_partition *part, int64_t off, int64_t *ret_off)
 {
+	const struct batch *b;
 	int64_t cnt;
-	int r;
+	int r = off > part_view(part)->start ? part_batch(part, off - 1, &b) : -ENODATA;
 
+	/* The caller needs that batch anyway, whereas part_back() would ask another broker about
+	 * each record of a remote partition. */
+	*ret_off = off - 1;
+	if (r == -EAGAIN || (!r && b->head.base_offset < off))
+		return r;
 	r = part_back(part, off, 1, ret_off, &cnt);
 	return r || cnt ? r : -ENODATA;
 }
