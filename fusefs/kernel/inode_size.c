@@ -35,17 +35,25 @@ static bool keep_size(struct fuse_session *se, uint64_t nodeid)
 	return !fuse_lowlevel_notify_inval_inode(se, nodeid, -1, 0);
 }
 
-/* Storing a byte raises the size. It would deadlock if a read of that page were waiting for this
+/* Storing a byte raises the size. */
+void inode_size_raise(struct fuse_session *se, uint64_t nodeid, uint64_t size)
+{
+	struct fuse_bufvec byte = FUSE_BUFVEC_INIT(1);
+
+	byte.buf[0].mem = "\n";
+	if (size)
+		fuse_lowlevel_notify_store(se, nodeid, (off_t)(size - 1), &byte,
+					   FUSE_BUF_NO_SPLICE);
+}
+
+/* Raising the size would deadlock if a read of that page were waiting for this
  * process, so the position is random. */
 static void hide_size(struct fuse_session *se, uint64_t nodeid)
 {
-	struct fuse_bufvec byte = FUSE_BUFVEC_INIT(1);
 	uint64_t pos;
 
-	byte.buf[0].mem = "";
 	if (getrandom(&pos, sizeof(pos), 0) == sizeof(pos) && keep_size(se, nodeid))
-		fuse_lowlevel_notify_store(se, nodeid, (off_t)(HIDDEN_SIZE + pos % HIDDEN_SIZE),
-					   &byte, FUSE_BUF_NO_SPLICE);
+		inode_size_raise(se, nodeid, HIDDEN_SIZE + pos % HIDDEN_SIZE + 1);
 }
 
 void inode_size_count_reader(struct fs *fs, const struct handle *h, int change)

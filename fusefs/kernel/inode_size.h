@@ -34,6 +34,8 @@ void inode_size_reply_once(struct fs_req *req, const struct where *w, const stru
 void inode_size_open(struct fuse_session *se, uint64_t nodeid, struct inode_size *s,
 		     uint64_t least);
 void inode_size_read(struct fuse_session *se, uint64_t nodeid, struct inode_size *s);
+/* Raises the stored size. The last byte becomes a newline, as it is in a partition file. */
+void inode_size_raise(struct fuse_session *se, uint64_t nodeid, uint64_t size);
 bool inode_size_hides(const struct inode_size *s);
 void inode_size_store(struct inode_size *s, struct stat *st);
 void inode_size_show(struct fuse_session *se, uint64_t nodeid, struct inode_size *s,

@@ -69,10 +69,14 @@ static void open_file_close(struct client *c)
 
 void open_file_abandon(struct client *c)
 {
-	static const char cause[] = "the client's connection has ended";
 	struct handle *h = c->fh ? slots_find(&c->fs->files, c->fh) : NULL;
 
 	if (h) {
+		/* After a reload, a thin mount writes the line again, or reports that it cannot. */
+		const char *cause = c->is_draining && thin_state_can_continue(c, h)
+					    ? NULL
+					    : "the client's connection has ended";
+
 		held_line_discard(c->fs, h, cause);
 		last_line_discard(c->fs, h, cause);
 	}

@@ -149,6 +149,8 @@ void thin_rename(struct client *c);
 /* Call these before and after an open. If the second one fails, close the file. */
 MUST_CHECK int thin_state_check_open(struct client *c);
 MUST_CHECK int thin_state_on_open(struct client *c);
+/* Whether the client is a thin mount that can reopen this file with its incomplete input. */
+bool thin_state_can_continue(const struct client *c, const struct handle *h);
 /* Appends c->a as an extended response. */
 void thin_state_respond(struct client *c, struct buf *frame);
 

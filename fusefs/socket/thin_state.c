@@ -95,6 +95,11 @@ static enum thin_recovery recovery_of(const struct thin_file *f, const struct ha
 	return kind_of(h) == STATE_PRODUCER ? THIN_RESEND : THIN_RESUME;
 }
 
+bool thin_state_can_continue(const struct client *c, const struct handle *h)
+{
+	return c->thin && c->thin->file.is_extended && recovery_of(&c->thin->file, h) != THIN_LOST;
+}
+
 static uint8_t appender_flags(const struct handle *h)
 {
 	return (h->rdwr && rdwr_has_answers(h) ? APPENDER_HAS_ANSWERS : 0) |
@@ -246,7 +251,9 @@ void thin_state_respond(struct client *c, struct buf *frame)
 		describe(c, h, &a, &state);
 	else if (client_op(c) == THIN_LOOKUP && !c->a.err)
 		describe_ends(c, &a, &state);
-	if (h && c->q.op == FILES_OPEN)
+	if (h && c->q.op == FILES_OPEN && a.traits & THIN_APPENDS)
+		a.base.value = (uint64_t)c->node.attr.st_size;
+	else if (h && c->q.op == FILES_OPEN)
 		a.base.value = a.recovery == THIN_RESEND ? a.frontier : h->reader.least_size;
 	thin_put_response(frame, &a);
 	buf_fini(&state);

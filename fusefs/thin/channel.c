@@ -2,7 +2,8 @@
  * Sends calls, and decides what becomes of them after a signal or a lost connection.
  *
  * A channel has one call in flight. Channels are not ordered, and the kernel does not wait for a
- * RELEASE. A close is therefore a *barrier*: later calls on all channels wait for its response.
+ * RELEASE. A close that can have an effect is therefore a *barrier*: later calls on all channels
+ * wait for its response.
  *
  * Only tm_channels_advance() frees a channel, and only the loop calls it.
  */
@@ -139,6 +140,16 @@ static void on_interrupt(fuse_req_t req, void *data)
 	set_due(c->channel);
 }
 
+static bool is_barrier(const struct tm_call *c)
+{
+	const struct tm_file *f = c->channel->file;
+
+	if (c->q.base.op != FILES_CLOSE)
+		return c->q.op == THIN_NOTE;
+	/* Closing a file of records only stores an incomplete last line. */
+	return !f || !(f->traits & THIN_APPENDS) || f->held.len || f->recovery != THIN_RESUME;
+}
+
 struct tm_channel *tm_call_start(struct tm_call *c, struct tm_channel *ch)
 {
 	if (!c)
@@ -149,7 +160,7 @@ struct tm_channel *tm_call_start(struct tm_call *c, struct tm_channel *ch)
 		return NULL;
 	}
 	list_put(&c->channel->calls, &c->link);
-	if (c->q.base.op == FILES_CLOSE || c->q.op == THIN_NOTE)
+	if (is_barrier(c))
 		list_put(&c->m->barriers, &c->barrier_link);
 	if (c->req)
 		fuse_req_interrupt_func(c->req, on_interrupt, c);

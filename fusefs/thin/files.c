@@ -92,7 +92,8 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (!f)
 		return;
 	tm_locks_on_flush(tm_of(req), f, fi->lock_owner);
-	if (f->can_write)
+	/* A shell closes a duplicate of the descriptor before its first write. */
+	if (f->can_write && (f->may_have_written || !(f->traits & THIN_APPENDS)))
 		ask(req, f, &q, tm_reply_status);
 	else
 		fuse_reply_err(req, 0);
@@ -144,6 +145,14 @@ static void attach(struct tm_file *f, struct tm_node *n)
 	n->size.reader_cnt += f->needs_size;
 }
 
+/* Supplies what the lookup would have found. */
+static void complete_assumed(struct thin_mount *m, struct tm_node *n, const struct thin_response *a)
+{
+	n->assumed_flags = 0;
+	n->attr.st_ino = a->ino;
+	inode_size_raise(m->se, n->id, a->base.value);
+}
+
 /* This replies with the kernel's struct, because libfuse does not know FOPEN_STREAM. */
 static void on_opened(struct tm_call *c, const struct thin_response *a)
 {
@@ -156,6 +165,9 @@ static void on_opened(struct tm_call *c, const struct thin_response *a)
 	n = tm_node_of(c->req, c->id);
 	if (n)
 		attach(f, n);
+	if (n && n->assumed_flags)
+		complete_assumed(c->m, n, a);
+	tm_confirm_path(c->m, c->path);
 	if (n && !f->can_write)
 		inode_size_open(c->m->se, n->id, &n->size, a->base.value);
 	out.fh = f->fh;
@@ -176,10 +188,14 @@ static struct thin_request open_request(const struct fuse_file_info *fi, mode_t 
 
 static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	const struct thin_request q = open_request(fi, 0);
+	struct thin_request q = open_request(fi, 0);
 	const struct tm_node *n = tm_node_of(req, ino);
-	struct tm_call *c = n ? tm_call_new(tm_of(req), req, n->path, &q, on_opened) : NULL;
+	struct tm_call *c;
 
+	if (!n)
+		return;
+	q.base.flags |= (uint32_t)n->assumed_flags;
+	c = tm_call_new(tm_of(req), req, n->path, &q, on_opened);
 	if (c)
 		c->id = ino;
 	tm_call_start(c, NULL);
@@ -293,9 +309,11 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t le
 		     struct fuse_file_info *fi)
 {
 	struct thin_request q = transfer(FILES_WRITE, off, fi);
-	const struct tm_file *f = tm_file_of(req, fi);
+	struct tm_file *f = tm_file_of(req, fi);
 
 	q.base.data = (struct word){ data, len };
+	if (f)
+		f->may_have_written = true;
 	if (f && fi->writepage)
 		tm_refuse(req, f->path, -EPERM,
 			  "changes to a shared mapping are discarded: use write() instead");

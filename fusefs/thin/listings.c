@@ -39,8 +39,13 @@ static void on_opened(struct tm_call *c, const struct thin_response *a)
 {
 	struct tm_listing *l = calloc(1, sizeof(*l));
 	struct fuse_file_info fi = { 0 };
+	struct tm_node *n = tm_node_find(c->m, c->id);
 	int r = l ? fill(l, a) : -ENOMEM;
 
+	if (!r && n && !tm_node_check(n, a->ino))
+		r = -ESTALE;
+	if (!r)
+		tm_confirm_path(c->m, c->path);
 	/* rm -r goes straight to rmdir if it cannot open a directory. */
 	if (r == -EHOSTUNREACH || !c->is_described)
 		tm_removers_add(c, r);
@@ -65,7 +70,11 @@ static struct tm_call *new_call(fuse_req_t req, fuse_ino_t ino, size_t size, tm_
 
 static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	tm_call_start(new_call(req, ino, 0, on_opened), NULL);
+	struct tm_call *c = new_call(req, ino, 0, on_opened);
+
+	if (c)
+		c->id = ino;
+	tm_call_start(c, NULL);
 }
 
 /* An entry's offset is its position in the listing. A program may seek to any offset. */

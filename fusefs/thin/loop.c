@@ -101,12 +101,18 @@ static int log_in(struct thin_mount *m, struct session_why *why)
 	return m->is_stopping ? -EINTR : m->start_err;
 }
 
+static void on_request(void *mount, const void *message)
+{
+	tm_assume_on_request(mount, message);
+	tm_watch_on_request(mount, message);
+}
+
 static int mount_session(struct thin_mount *m, struct session_why *why)
 {
 	struct fuse_lowlevel_ops ops = { 0 };
 	const struct session_thin thin = { .ops = &ops,
 					   .userdata = m,
-					   .on_request = tm_watch_on_request,
+					   .on_request = on_request,
 					   .allows_others = m->host.allows_others };
 	int r;
 

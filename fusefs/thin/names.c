@@ -29,10 +29,18 @@ static void ask_name(fuse_req_t req, fuse_ino_t parent, const char *name,
 
 static const struct thin_request lookup = { .op = THIN_LOOKUP, .base.op = FILES_STAT };
 
+static void reply_entry(fuse_req_t req, struct tm_node *n)
+{
+	const struct fuse_entry_param e = tm_node_entry(n);
+	struct thin_mount *m = tm_of(req);
+
+	if (fuse_reply_entry(req, &e))
+		tm_node_forget(m, n, 1);
+}
+
 static void on_entry(struct tm_call *c, const struct thin_response *a)
 {
 	struct tm_node *n = a->base.err ? NULL : tm_node_get(c->m, c->path, a);
-	struct fuse_entry_param e;
 
 	if (!n) {
 		fuse_reply_err(c->req, -a->base.err ?: ENOMEM);
@@ -40,14 +48,22 @@ static void on_entry(struct tm_call *c, const struct thin_response *a)
 	}
 	if (c->done == on_entry)
 		tm_watch_on_lookup(c, n, a);
-	e = tm_node_entry(n);
-	if (fuse_reply_entry(c->req, &e))
-		tm_node_forget(c->m, n, 1);
+	tm_assume_on_lookup(c->req, n);
+	reply_entry(c->req, n);
 }
 
 static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	ask_name(req, parent, name, &lookup, on_entry);
+	char path[FILES_PATH_LEN];
+	struct tm_node *n;
+
+	if (!tm_node_path(req, parent, name, path))
+		return;
+	n = tm_assume(req, path);
+	if (n)
+		reply_entry(req, n);
+	else
+		tm_call_start(tm_call_new(tm_of(req), req, path, &lookup, on_entry), NULL);
 }
 
 static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t cnt)
@@ -87,12 +103,14 @@ static struct tm_node *take_attr(struct tm_call *c, const struct thin_response *
 
 	if (!n)
 		return NULL;
-	if (err == -ENOENT || (!err && c->q.base.op == FILES_STAT && !tm_node_is_same(n, a->ino)))
+	if (err == -ENOENT || (!err && c->q.base.op == FILES_STAT && !tm_node_check(n, a->ino)))
 		err = -ESTALE;
 	if (err) {
 		fuse_reply_err(c->req, -err);
 		return NULL;
 	}
+	if (c->q.base.op == FILES_STAT)
+		tm_confirm_path(c->m, c->path);
 	tm_node_set_attr(n, a);
 	return n;
 }
@@ -154,7 +172,9 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 {
 	const struct tm_node *n = tm_node_of(req, ino);
 
-	if (n)
+	if (n && tm_of(req)->stat.has_attr)
+		fuse_reply_attr(req, &n->attr, 0);
+	else if (n)
 		ask_attr(req, n, fi, on_attr);
 }
 

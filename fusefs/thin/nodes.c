@@ -66,11 +66,18 @@ struct tm_node *tm_node_directory(struct thin_mount *m, const char *path)
 }
 
 /* Each broker has its own inode numbers for transactional IDs, subjects, links and keys. */
-bool tm_node_is_same(const struct tm_node *n, uint64_t ino)
+bool tm_node_has_lasting_ino(const struct tm_node *n)
 {
-	return n->attr.st_ino == ino || strstr(n->path, "/keys/") ||
-	       (strncmp(n->path, "topics/", strlen("topics/")) != 0 &&
-		strncmp(n->path, "groups/", strlen("groups/")) != 0);
+	return !strstr(n->path, "/keys/") && (!strncmp(n->path, "topics/", strlen("topics/")) ||
+					      !strncmp(n->path, "groups/", strlen("groups/")));
+}
+
+bool tm_node_check(struct tm_node *n, uint64_t ino)
+{
+	const bool is_same = n->attr.st_ino == ino || !tm_node_has_lasting_ino(n);
+
+	n->is_replaced |= n->is_directory && !is_same;
+	return is_same;
 }
 
 static struct timespec time_at(struct word data, size_t idx)
@@ -97,7 +104,7 @@ void tm_node_set_attr(struct tm_node *n, const struct thin_response *a)
 				 .st_ctim = time_at(a->base.data, 1) };
 }
 
-static struct tm_node *new_node(struct thin_mount *m, const char *path, bool is_directory)
+struct tm_node *tm_node_new(struct thin_mount *m, const char *path, bool is_directory)
 {
 	struct tm_node *n = calloc(1, sizeof(*n));
 
@@ -120,10 +127,8 @@ struct tm_node *tm_node_get(struct thin_mount *m, const char *path, const struct
 {
 	struct tm_node *n = S_ISDIR(a->base.mode) ? tm_node_directory(m, path) : NULL;
 
-	if (n)
-		n->is_replaced = !tm_node_is_same(n, a->ino);
-	if (!n || n->is_replaced)
-		n = new_node(m, path, S_ISDIR(a->base.mode));
+	if (!n || !tm_node_check(n, a->ino))
+		n = tm_node_new(m, path, S_ISDIR(a->base.mode));
 	if (!n)
 		return NULL;
 	n->lookup_cnt++;

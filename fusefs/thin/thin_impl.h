@@ -20,6 +20,7 @@
 #define TM_OUTAGE_MS 30000
 #define TM_REMOVER_CNT 64U
 
+struct fuse_in_header;
 struct tm_call;
 struct tm_channel;
 
@@ -91,7 +92,9 @@ struct tm_node {
 	char *path;	  /* owned; "" for the root */
 	struct stat attr; /* the last known */
 	bool is_directory;
-	bool is_replaced; /* its path now names another directory */
+	bool is_replaced;  /* its path now names another directory */
+	bool is_confirmed; /* a directory that assume.c may take for granted once */
+	int assumed_flags; /* of the open for which assume.c has created this file's node, or 0 */
 	struct inode_size size;
 	struct tm_watch *watch;
 };
@@ -130,10 +133,11 @@ struct tm_file {
 	enum tm_step step;
 	size_t replayed_len;
 	uint64_t read_end, write_end;
-	uint64_t base;	 /* the kernel's position of the broker's position 0 */
-	bool needs_base; /* the member has rejoined, and has not read since */
-	bool is_cut;	 /* the rest of a record or the result of a command was lost */
-	bool is_stale;	 /* the text that was being read is gone */
+	uint64_t base;	       /* the kernel's position of the broker's position 0 */
+	bool needs_base;       /* the member has rejoined, and has not read since */
+	bool is_cut;	       /* the rest of a record or the result of a command was lost */
+	bool is_stale;	       /* the text that was being read is gone */
+	bool may_have_written; /* the kernel has sent a write */
 	bool is_at_end, was_written, was_lost;
 	bool may_be_split;	 /* the kernel may continue the last write */
 	bool is_append_in_doubt; /* the size of a producer is unknown */
@@ -177,6 +181,13 @@ struct thin_mount {
 	bool has_interrupted_lock;
 	struct tm_remover removers[TM_REMOVER_CNT];
 	unsigned remover_next;
+	/* The last directory that was looked up for a stat(), until that thread's next request. */
+	struct {
+		uint32_t thread;
+		uint64_t id;
+		bool has_attr; /* the current request is the GETATTR of that call */
+	} stat;
+
 	struct tm_watches *watches;
 	void (*on_forget)(struct thin_mount *m, struct tm_node *n); /* before n is freed */
 };
@@ -226,10 +237,15 @@ struct tm_node *tm_node_find(struct thin_mount *m, uint64_t id);
 struct tm_node *tm_node_of(fuse_req_t req, uint64_t id);
 bool tm_node_path(fuse_req_t req, uint64_t parent, const char *name, char ret[FILES_PATH_LEN]);
 struct tm_node *tm_node_directory(struct thin_mount *m, const char *path);
+/* Returns a node without lookups and attributes, or NULL without memory. */
+struct tm_node *tm_node_new(struct thin_mount *m, const char *path, bool is_directory);
 /* Counts a lookup of the file that a response describes. Returns NULL without memory. */
 struct tm_node *tm_node_get(struct thin_mount *m, const char *path, const struct thin_response *a);
 void tm_node_forget(struct thin_mount *m, struct tm_node *n, uint64_t cnt);
-bool tm_node_is_same(const struct tm_node *n, uint64_t ino);
+/* Whether all brokers give it the same inode number, which therefore shows a replacement. */
+bool tm_node_has_lasting_ino(const struct tm_node *n);
+/* Compares the node with the inode number that its path has now, and notes a replacement. */
+bool tm_node_check(struct tm_node *n, uint64_t ino);
 void tm_node_set_attr(struct tm_node *n, const struct thin_response *a);
 /* For a reply to LOOKUP, CREATE or SETATTR. */
 struct fuse_entry_param tm_node_entry(struct tm_node *n);
@@ -237,6 +253,16 @@ void tm_nodes_rename(struct thin_mount *m, const char *from, struct word to);
 void tm_nodes_free(struct thin_mount *m);
 /* Fails the request if it returns NULL. */
 struct tm_file *tm_file_of(fuse_req_t req, const struct fuse_file_info *fi);
+
+/* ---- assume.c ---- */
+
+/* Counts a lookup and returns its node, or returns NULL if a broker must look the path up. */
+struct tm_node *tm_assume(fuse_req_t req, const char *path);
+/* Call before the reply to a lookup that a broker has answered. */
+void tm_assume_on_lookup(fuse_req_t req, struct tm_node *n);
+void tm_assume_on_request(struct thin_mount *m, const struct fuse_in_header *in);
+/* Call when a broker has resolved the path. */
+void tm_confirm_path(struct thin_mount *m, const char *path);
 
 /* ---- read_ahead.c ---- */
 
@@ -283,7 +309,7 @@ void tm_locks_end_waits(struct thin_mount *m, bool ends_all);
 /* Call after all other operations have been set. */
 MUST_CHECK int tm_watch_start(struct thin_mount *m, struct fuse_lowlevel_ops *ops);
 void tm_watch_stop(struct thin_mount *m);
-void tm_watch_on_request(void *mount, const void *message);
+void tm_watch_on_request(struct thin_mount *m, const struct fuse_in_header *in);
 void tm_watch_on_lookup(const struct tm_call *c, struct tm_node *n, const struct thin_response *a);
 /* Returns the time in ms until its next step, or -1. */
 int tm_watch_step(struct thin_mount *m);

@@ -107,10 +107,8 @@ void tm_watch_on_lookup(const struct tm_call *c, struct tm_node *n, const struct
 	all->threads[tid % THREAD_CNT].id = n->id;
 }
 
-void tm_watch_on_request(void *mount, const void *message)
+void tm_watch_on_request(struct thin_mount *m, const struct fuse_in_header *in)
 {
-	const struct fuse_in_header *in = message;
-	struct thin_mount *m = mount;
 	struct tm_watches *all = m->watches;
 	struct tm_node *n = tm_node_find(m, in->nodeid);
 	bool follows_lookup = false;

@@ -236,20 +236,27 @@ struct handle *held_line_next(struct fs *fs, const struct handle *after)
 	return NULL;
 }
 
-void held_line_discard(struct fs *fs, struct handle *h, const char *cause)
+static void report_discard(const struct held_line *l, const char *cause)
 {
-	struct held_line *l = line_of(h);
 	char text[200];
 
-	if (!has_line(l) || l->unique)
-		return;
 	snprintf(text, sizeof(text),
 		 "a line without a newline (%zu bytes) is discarded, because %s", l->text.len,
 		 cause);
-	transaction_guard_lose(fs, h, -EINVAL);
-	fs_note(fs, -EINVAL, &(struct be_caller){ .uid = h->uid }, h, text);
-	if (fs->ends)
+	transaction_guard_lose(l->fs, l->h, -EINVAL);
+	fs_note(l->fs, -EINVAL, &(struct be_caller){ .uid = l->h->uid }, l->h, text);
+	if (l->fs->ends)
 		LOG_AT(LOG_WARN, "mount", 0, "%s", text);
+}
+
+void held_line_discard(struct fs *fs, struct handle *h, const char *cause)
+{
+	struct held_line *l = line_of(h);
+
+	if (!has_line(l) || l->unique)
+		return;
+	if (cause)
+		report_discard(l, cause);
 	clear_text(l);
 	l->state.is_torn = true;
 	save(l);

@@ -47,7 +47,8 @@ bool held_line_can_move(const struct handle *h);
 
 /* Iterates over the files that hold a line. Start with NULL. */
 struct handle *held_line_next(struct fs *fs, const struct handle *after);
-/* Discards a held line, if any, and gives the cause in `errors`. */
+/* Discards a held line, if any, and gives the cause in `errors`. The cause is NULL if the client
+ * still has the line. */
 void held_line_discard(struct fs *fs, struct handle *h, const char *cause);
 
 #endif

@@ -66,6 +66,11 @@ void last_line_discard(struct fs *fs, struct handle *h, const char *cause)
 
 	if (!has_line(h))
 		return;
+	if (!cause) {
+		PRE(h->ops->produces && !h->transaction);
+		produce_clear_tail(producer_of(h));
+		return;
+	}
 	if (h->ops->produces) {
 		struct producer *pr = producer_of(h);
 

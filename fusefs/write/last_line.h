@@ -19,7 +19,8 @@ void last_line_write(struct fs_req *req, struct handle *h, const struct file_wri
 bool last_line_flush(struct fs_req *req, struct handle *h);
 /* Call during RELEASE, before file_ops.drain. */
 void last_line_release(struct fs_req *req, struct handle *h);
-/* Discards the line, if any, and gives the cause in `errors`. Its transaction cannot commit. */
+/* Discards the line, if any, and gives the cause in `errors`. Its transaction cannot commit.
+ * The cause is NULL if the client still has the line, which never belongs to a transaction. */
 void last_line_discard(struct fs *fs, struct handle *h, const char *cause);
 /* Reports the line of a file that is still open when the broker has stopped. */
 void last_line_report_stop(const struct handle *h);

@@ -49,8 +49,9 @@ enum thin_op {
 	/*
 	 * Any files_op except FILES_GET and FILES_PUT, with these differences:
 	 *
-	 *	FILES_OPEN   value is the size of a producer that is opened for writing. For a
-	 *	             read-only file, a size in the inode that is less must be hidden.
+	 *	FILES_OPEN   value is the size of a producer that is opened for writing, or of a
+	 *	             file with THIN_APPENDS. For a read-only file, a size in the inode
+	 *	             that is less must be hidden.
 	 *	FILES_LIST   A u64 inode and a u8 DT_ type precede each name.
 	 *	FILES_STAT   As for FILES_FSTAT, the ctime replaces the inode number.
 	 *	FILES_READ   As for FILES_WRITE, pos is the kernel's, even in a stream. It is

@@ -136,26 +136,59 @@ static bool may_be_pipe(int32_t tid, unsigned long fd)
 	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &st) || S_ISFIFO(st.stx_mode);
 }
 
-enum session_call session_call_of(int32_t tid)
-{
-	enum session_call call = SESSION_CALL_OTHER;
-	char path[64], *line, *args;
+struct system_call {
 	long number;
+	unsigned long args[4];
+};
+
+/* Returns SESSION_CALL_OTHER if it has found the call in which a thread sleeps. */
+static enum session_call read_call(int32_t tid, struct system_call *ret)
+{
+	char path[64], *line, *rest;
+	bool is_running;
 
 	session_proc_path(tid, "syscall", path);
 	line = read_field(path, "");
 	if (!line)
 		return SESSION_CALL_UNKNOWN;
-	number = strtol(line, &args, 10);
-	if (args == line)
-		call = SESSION_CALL_RUNNING;
-	else if (number == SYS_io_uring_enter)
-		call = SESSION_CALL_IO_URING;
-	else if (number == SYS_splice ||
-		 (number == SYS_sendfile && may_be_pipe(tid, strtoul(args, NULL, 16))))
-		call = SESSION_CALL_FILLS_PIPE;
+	ret->number = strtol(line, &rest, 10);
+	is_running = rest == line;
+	for (unsigned i = 0; i < ARRAY_CNT(ret->args); i++)
+		ret->args[i] = strtoul(rest, &rest, 16);
 	free(line);
-	return call;
+	return is_running ? SESSION_CALL_RUNNING : SESSION_CALL_OTHER;
+}
+
+enum session_call session_call_of(int32_t tid)
+{
+	struct system_call c;
+	const enum session_call found = read_call(tid, &c);
+
+	if (found != SESSION_CALL_OTHER)
+		return found;
+	if (c.number == SYS_io_uring_enter)
+		return SESSION_CALL_IO_URING;
+	if (c.number == SYS_splice || (c.number == SYS_sendfile && may_be_pipe(tid, c.args[0])))
+		return SESSION_CALL_FILLS_PIPE;
+	return SESSION_CALL_OTHER;
+}
+
+enum session_lookup session_lookup_of(int32_t tid, int *ret_flags)
+{
+	struct system_call c;
+	const enum session_call found = read_call(tid, &c);
+
+	if (found != SESSION_CALL_OTHER)
+		return found == SESSION_CALL_RUNNING ? SESSION_LOOKUP_RUNNING
+						     : SESSION_LOOKUP_OTHER;
+	*ret_flags = (int)c.args[2];
+	if (c.number == SYS_openat)
+		return SESSION_LOOKUP_OPEN;
+	if (c.number == SYS_newfstatat ||
+	    (c.number == SYS_statx && !(c.args[2] & AT_STATX_DONT_SYNC) &&
+	     c.args[3] & STATX_BASIC_STATS))
+		return SESSION_LOOKUP_STAT;
+	return SESSION_LOOKUP_OTHER;
 }
 
 int32_t session_tgid(int32_t tid)

@@ -24,6 +24,14 @@ enum session_call {
 /* The system call of a local thread, which must be waiting for the reply to its READ. Asking about
  * a thread that is in execve() would block, while that thread may be waiting for this process. */
 enum session_call session_call_of(int32_t tid);
+enum session_lookup {
+	SESSION_LOOKUP_OTHER, /* or this process may not inspect the thread */
+	SESSION_LOOKUP_RUNNING,
+	SESSION_LOOKUP_OPEN,
+	SESSION_LOOKUP_STAT, /* one that asks the file system for the attributes */
+};
+/* Likewise for a thread that waits for the reply to its LOOKUP. *ret_flags has those of an open. */
+enum session_lookup session_lookup_of(int32_t tid, int *ret_flags);
 /* Lists up to `max` ancestors of a local process, its parent first. Returns their number. */
 unsigned session_ancestors(int32_t tgid, unsigned max, uint32_t *ret);
 /* Whether a process is that one, or a child of it, or a child's, and so on. */
