@@ -103,9 +103,10 @@ enum node_kind {
 	NODE_TRASH_GROUPS,
 	NODE_HEALTH, /* two fixed files */
 	NODE_STATS,
-	NODE_KEYS,     /* topics/T/keys, by the topic's serial */
-	NODE_KEY_DIR,  /* keys/key_dir.h */
-	NODE_SETTINGS, /* a fixed file */
+	NODE_KEYS,	 /* topics/T/keys, by the topic's serial */
+	NODE_KEY_DIR,	 /* keys/key_dir.h */
+	NODE_SETTINGS,	 /* a fixed file */
+	NODE_GROUP_LIST, /* the file of lib/protocol/group_list.h */
 };
 static_assert(NODE_DIR_END <= NODE_DATA, "directories and files have separate kinds");
 

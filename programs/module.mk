@@ -38,7 +38,8 @@ programs/http/filter_CHECKS := http_filter*
 # topicfs-http, with the console in console/.
 FOLDERS += programs/http
 programs/http_SRC := admission.c append.c asset.c cluster.c committed.c conns.c consume.c \
-	encoding.c event_id.c feed.c follow.c group.c group_change.c guard.c key.c \
+	encoding.c event_id.c feed.c follow.c group.c group_change.c group_list.c \
+	guard.c key.c \
 	member.c message.c offsets.c operations.c producer.c publish.c queue.c route.c server.c \
 	settings.c topic.c files.c trash_calls.c upgrade.c
 programs/http_USES := lib/record programs/client programs/security programs/http/filter \

@@ -13,6 +13,7 @@ daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator
 	coordinator_metrics.c coordinator_offset.c coordinator_pending.c \
 	coordinator_lookup.c coordinator_chores.c coordinator_dlq.c coordinator_import.c \
 	coordinator_kafka.c coordinator_mode.c coordinator_topics.c coordinator_text.c \
+	coordinator_list.c \
 	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \
 	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c \
 	coordinator_backlog.c \

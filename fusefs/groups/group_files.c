@@ -8,6 +8,7 @@
 #include "fusefs/groups/member.h"
 #include "fusefs/read/text.h"
 #include "lib/protocol/group_file.h"
+#include "lib/protocol/group_list.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,6 +25,8 @@ bool group_is_control(enum node_kind kind)
 int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
 	       struct be_why *why)
 {
+	const char *topic;
+
 	switch (w->kind) {
 	case NODE_GROUP_CONFIG:
 		return be_group_text(fs->host, BE_TEXT_GROUP_CONFIG, w->group, c, out, why);
@@ -33,6 +36,9 @@ int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, 
 		return be_group_text(fs->host, BE_TEXT_GROUP_LAG, w->group, c, out, why);
 	case NODE_GROUP_KAFKA:
 		return be_group_text(fs->host, BE_TEXT_GROUP_KAFKA_OFFSETS, w->group, c, out, why);
+	case NODE_GROUP_LIST:
+		group_list_parse_name(w->node->name, &topic);
+		return be_group_list(fs->host, w->group, topic, c, out, why);
 	case NODE_MEMBER:
 		return be_member_text(fs->host, w->group, w->node->name, c, out);
 	case NODE_OFFSET:

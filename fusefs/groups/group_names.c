@@ -7,6 +7,7 @@
  *                               resolves
  *   groups/G/members/ID         and `self`, the caller's own, which is not listed
  *   groups/G/kafka-*            not listed; see lib/protocol/group_file.h
+ *   groups/G/list[@T]           not listed; see lib/protocol/group_list.h
  */
 #include "fusefs/groups/group.h"
 
@@ -17,6 +18,7 @@
 #include "fusefs/session.h"
 #include "lib/base/name.h"
 #include "lib/protocol/group_file.h"
+#include "lib/protocol/group_list.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -55,6 +57,7 @@ mode_t group_mode(const struct where *w)
 		return (bits & 0444) | (bits & 0200);
 	case NODE_STATE:
 	case NODE_LAG:
+	case NODE_GROUP_LIST:
 	case NODE_MEMBER:
 		return bits & 0444;
 	default:
@@ -157,6 +160,8 @@ static int find_member(struct fs *fs, struct fs_req *req, const struct where *di
 int group_look_up(struct fs *fs, struct fs_req *req, const struct where *dir, const char *name,
 		  uint64_t *ret_id)
 {
+	struct where list = { .kind = NODE_GROUP_LIST, .group = dir->group };
+	const char *topic;
 	struct be_group *g;
 	int r;
 
@@ -168,6 +173,8 @@ int group_look_up(struct fs *fs, struct fs_req *req, const struct where *dir, co
 		*ret_id = node_dir_id(NODE_GROUP, g->serial);
 		return 0;
 	case NODE_GROUP:
+		if (group_list_parse_name(name, &topic))
+			return node_new(fs, &list, NULL, name, ret_id);
 		r = ops_find_fixed(fs, dir, names, ARRAY_CNT(names), name, ret_id);
 		if (r == -ENOENT)
 			r = ops_find_fixed(fs, dir, queue_names, ARRAY_CNT(queue_names), name,

@@ -108,23 +108,27 @@ bool lag_next(struct lag_reader *r, struct lag_row *ret)
 	return true;
 }
 
+void lag_sum_add(struct lag_sum *sum, const struct lag_row *row, const char *topic)
+{
+	if (topic && !word_is(row->topic, topic))
+		return;
+	sum->cnt++;
+	sum->unknown_cnt += row->lag == LAG_MISSING;
+	sum->lag += MAX(row->lag, 0);
+	sum->leased += MAX(row->leased, 0);
+	sum->delayed += MAX(row->delayed, 0);
+	sum->age_ms = MAX(sum->age_ms, row->age_ms);
+	sum->is_queue |= row->leased != LAG_MISSING;
+}
+
 bool lag_sum_up(const struct buf *text, const char *topic, struct lag_sum *ret)
 {
 	struct lag_reader r = { .text = text };
 	struct lag_row row;
 
 	*ret = (struct lag_sum){ 0 };
-	while (lag_next(&r, &row)) {
-		if (topic && !word_is(row.topic, topic))
-			continue;
-		ret->cnt++;
-		ret->unknown_cnt += row.lag == LAG_MISSING;
-		ret->lag += MAX(row.lag, 0);
-		ret->leased += MAX(row.leased, 0);
-		ret->delayed += MAX(row.delayed, 0);
-		ret->age_ms = MAX(ret->age_ms, row.age_ms);
-		ret->is_queue |= row.leased != LAG_MISSING;
-	}
+	while (lag_next(&r, &row))
+		lag_sum_add(ret, &row, topic);
 	return ret->cnt;
 }
 

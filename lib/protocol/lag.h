@@ -42,6 +42,8 @@ struct lag_sum {
 	bool is_queue;
 };
 
+/* Adds a row, unless topic is not NULL and the row belongs to another one. */
+void lag_sum_add(struct lag_sum *sum, const struct lag_row *row, const char *topic);
 /* Adds up the rows of a topic, or all rows for NULL. Returns whether there are any. */
 bool lag_sum_up(const struct buf *text, const char *topic, struct lag_sum *ret);
 /* Converts the file to an array of objects. */

@@ -1,6 +1,5 @@
 /*
- * Endpoints that list and describe consumer groups and commit offsets. See member.c for group
- * members.
+ * Endpoints that describe consumer groups and commit offsets. See member.c for group members.
  */
 #include "programs/client/text.h"
 #include "programs/http/calls.h"
@@ -10,7 +9,6 @@
 #include "lib/record/json_text.h"
 
 #include <errno.h>
-#include <unistd.h>
 
 bool call_group_get(struct request *q, struct answer *a)
 {
@@ -35,122 +33,6 @@ bool call_group_get(struct request *q, struct answer *a)
 	buf_fini(&config);
 	buf_fini(&lag);
 	return good;
-}
-
-/* Appends the names in the field "problems" of `state`, separated by commas. */
-static void take_problems(struct scan *s, struct buf *out)
-{
-	struct scan_value value;
-
-	for (scan_open(s, '['); scan_element(s) && scan_open(s, '{');) {
-		while (scan_find(s, "name") && scan_value(s, &value)) {
-			buf_put_str(out, out->len ? "," : "");
-			word_put((struct word){ value.text, value.len }, out);
-		}
-	}
-}
-
-/* Appends a group's summary: its state, number of members and lag. */
-static void put_summary(struct word group, const struct buf *state, const struct lag_sum *lag,
-			struct buf *out)
-{
-	struct scan_value name, value;
-	uint64_t members = 0;
-	struct buf problems = { 0 };
-	struct scan s;
-
-	buf_put_str(out, out->data[out->len - 1] == '[' ? "" : ",");
-	buf_put_str(out, "{\"group_id\":");
-	word_put(group, out);
-	scan_init(&s, state->data, state->len);
-	scan_open(&s, '{');
-	while (scan_member(&s, &name)) {
-		if (scan_is(&name, "members")) {
-			for (scan_open(&s, '['); scan_element(&s) && scan_value(&s, &value);)
-				members++;
-		} else if (scan_is(&name, "problems")) {
-			take_problems(&s, &problems);
-		} else if (scan_value(&s, &value) && scan_is(&name, "state")) {
-			buf_put_str(out, ",\"state\":");
-			word_put((struct word){ value.text, value.len }, out);
-		}
-	}
-	buf_printf(out, ",\"members\":%llu,\"lag\":%lld", (unsigned long long)members,
-		   (long long)lag->lag);
-	if (lag->unknown_cnt)
-		buf_printf(out, ",\"offline\":%zu", lag->unknown_cnt);
-	if (lag->age_ms > 0)
-		buf_printf(out, ",\"age_ms\":%lld", (long long)lag->age_ms);
-	if (problems.len)
-		buf_printf(out, ",\"problems\":[%.*s]", (int)problems.len, problems.data);
-	buf_fini(&problems);
-	buf_put_u8(out, '}');
-}
-
-/* Whether a group was deleted since the listing, or the user may not read it. */
-static bool is_unlisted(int err)
-{
-	return err == ENOENT || err == ESTALE || err == EACCES;
-}
-
-/* Lists all groups or, if topic is not NULL, the groups that consume it. A quarantined group
- * fails with EIO. It is only named, so that it does not hide the others. */
-static bool list_groups(struct request *q, const char *topic, struct answer *a)
-{
-	const struct mount *m = &q->http->mount;
-	struct buf names, state, lag, unreadable = { 0 };
-	struct word group;
-	size_t pos = 0;
-	bool good;
-
-	buf_init(&names);
-	buf_init(&state);
-	buf_init(&lag);
-	good = mount_list(m, &names, &q->refusal, "groups");
-	buf_put_str(&a->body, "{\"consumer_groups\":[");
-	while (good && !buf_err(&a->body) && text_line(&names, &pos, &group)) {
-		struct refusal gone = { 0 };
-		struct lag_sum sum;
-
-		if (q->user && mount_hides(m, "groups", group))
-			continue;
-		buf_reset(&state);
-		buf_reset(&lag);
-		if (mount_read(m, &lag, &gone, "groups/%.*s/lag", (int)group.len, group.text) &&
-		    (lag_sum_up(&lag, topic, &sum) || !topic) &&
-		    mount_read(m, &state, &gone, "groups/%.*s/state", (int)group.len, group.text))
-			put_summary(group, &state, &sum, &a->body);
-		else if (gone.err == EHOSTUNREACH)
-			good = refuse(&q->refusal, gone.err,
-				      "the group coordinator is unavailable");
-		else if (gone.err == EIO) {
-			buf_put_str(&unreadable, unreadable.len ? "," : "],\"unreadable\":[");
-			word_put(group, &unreadable);
-		} else if (gone.status && !is_unlisted(gone.err)) {
-			q->refusal = gone;
-			good = false;
-		}
-	}
-	if (buf_err(&unreadable))
-		good = refuse(&q->refusal, ENOMEM, "out of memory");
-	buf_put(&a->body, unreadable.data, unreadable.len);
-	buf_put_str(&a->body, "]}\n");
-	buf_fini(&unreadable);
-	buf_fini(&names);
-	buf_fini(&state);
-	buf_fini(&lag);
-	return good;
-}
-
-bool call_group_list(struct request *q, struct answer *a)
-{
-	return list_groups(q, NULL, a);
-}
-
-bool call_topic_consumers(struct request *q, struct answer *a)
-{
-	return mount_permits(&q->http->mount, R_OK, &q->refusal, "topics/%s/status", q->name) &&
-	       list_groups(q, q->name, a);
 }
 
 /* ---- Commits ---- */

@@ -68,26 +68,46 @@ void coordinator_problems(struct coordinator *c, struct health *h)
 	}
 }
 
-void coord_put_problems(const struct coord_group *g, const struct identity *login, struct buf *out)
+static const char *name_of(const struct coord_problem *p)
 {
 #define X(id, name, level, advice) name,
 	static const char *const names[] = { HEALTH_CONDITIONS(X) };
 #undef X
+	return names[p->condition];
+}
+
+static bool is_shown(const struct coord_group *g, const struct identity *login,
+		     const struct coord_problem *p)
+{
+	const struct be_topic *t = p->has_topic ? host_topic_by_id(g->c->host, p->topic_id) : NULL;
+
+	return !p->has_topic || (t && host_shows_offsets(g->c->host, login, t));
+}
+
+void coord_put_problems(const struct coord_group *g, const struct identity *login, struct buf *out)
+{
 	const struct coord_problem *p;
 	size_t cnt = 0;
 
 	for (size_t i = 0; (p = problem_at(g, i)); i++) {
-		const struct be_topic *t =
-			p->has_topic ? host_topic_by_id(g->c->host, p->topic_id) : NULL;
-
-		if (p->has_topic && !(t && host_shows_offsets(g->c->host, login, t)))
+		if (!is_shown(g, login, p))
 			continue;
 		buf_printf(out, "%s{\"name\":\"%s\",\"cause\":", cnt++ ? "," : ",\"problems\":[",
-			   names[p->condition]);
+			   name_of(p));
 		json_put_string(out, p->cause, strlen(p->cause));
 		buf_put_u8(out, '}');
 	}
 	buf_put_str(out, cnt ? "]" : "");
+}
+
+void coord_put_problem_names(const struct coord_group *g, const struct identity *login,
+			     struct buf *out)
+{
+	const struct coord_problem *p;
+
+	for (size_t i = 0, cnt = 0; (p = problem_at(g, i)); i++)
+		if (is_shown(g, login, p))
+			buf_printf(out, "%s\"%s\"", cnt++ ? "," : "", name_of(p));
 }
 
 /* ---- group-lag ---- */

@@ -177,6 +177,9 @@ struct coord_backlog;
 void coord_check_lag(struct coord_group *g, int64_t lag, const struct coord_backlog *b);
 /* Appends the field "problems" of `state`, if there are any. */
 void coord_put_problems(const struct coord_group *g, const struct identity *login, struct buf *out);
+/* Appends only their names, as JSON strings that are separated by commas. */
+void coord_put_problem_names(const struct coord_group *g, const struct identity *login,
+			     struct buf *out);
 
 /* ---- coordinator_backlog.c ---- */
 
