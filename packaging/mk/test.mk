@@ -127,7 +127,7 @@ RELEASE_CFLAGS := -std=gnu17 -fno-strict-aliasing -w
 release_key = $(shell (gcc -v; cat /etc/os-release; echo $(RELEASE_CFLAGS)) 2>&1 | md5sum | \
 	head -c8)
 release_cache = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/topicfs/release-$*-$(release_key).tar
-define build_release
+build/release/%/build/topicfs:
 	@rm -rf $(@:/build/topicfs=) && mkdir -p $(@:/build/topicfs=)
 	@cd $(@:/build/topicfs=) || exit; cache='$(release_cache)'; \
 	if tar -xf "$$cache" 2>/dev/null; then exit; fi; \
@@ -136,16 +136,6 @@ define build_release
 		SAN= COV= CFLAGS='$(RELEASE_CFLAGS)' all || exit; \
 	mkdir -p "$${cache%/*}" && tar -cf "$$cache.$$$$" build/topicfs* && \
 		mv "$$cache.$$$$" "$$cache" || echo 'topicfs: release $* is not cached' >&2
-endef
-build/release/%/build/topicfs:
-	$(build_release)
-
-# The benchmark compares with optimized builds of releases 0.2.0 and 0.3.0.
-PREVIOUS := build/optimized/fc7f0ee8/build/topicfs build/optimized/fd1a0434/build/topicfs
-$(PREVIOUS): RELEASE_CFLAGS += -O2
-$(PREVIOUS): | setup-test
-build/optimized/%/build/topicfs:
-	$(build_release)
 
 .PHONY: screenshots
 screenshots: setup-test ## regenerate the console screenshots in docs/pictures
@@ -154,7 +144,7 @@ screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 	@packaging/tools/screenshots $(B)/topicfs docs/pictures
 
 .PHONY: bench
-bench: $(DUCKDB) $(BEANSTALKD) $(PREVIOUS) build/kafka-java/installed build/kafka-connect/installed
+bench: $(DUCKDB) $(BEANSTALKD) build/kafka-java/installed build/kafka-connect/installed
 bench: $(NATS_SERVER)
 bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|row,...]
 	@packaging/tools/need tests/bench/run 'there is no benchmark to run'

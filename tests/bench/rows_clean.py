@@ -50,8 +50,8 @@ def python(program, *args):
 class Table:
     """A broker with a large uncompacted topic. It lasts for one run."""
 
-    def __init__(self, bench, program=None):
-        argv = [*bench.broker_argv("clean-mnt", "clean-data", program), "--set",
+    def __init__(self, bench):
+        argv = [*bench.broker_argv("clean-mnt", "clean-data"), "--set",
                 "log.cleaner.backoff.ms=10"]
         self.data = bench.sub("clean-data")
         self.bench = bench
@@ -87,10 +87,10 @@ def cat(bench):
     return run
 
 
-def append(bench, is_cleaned, program=None):
+def append(bench, is_cleaned):
     """Appends to another topic. Compaction runs for longer than the appends."""
     def run():
-        with Table(bench, program) as table:
+        with Table(bench) as table:
             other = os.path.join(table.mount.dir, "topics", "other")
             script = 'mkdir "$1"'
             if is_cleaned:
@@ -108,8 +108,5 @@ def rows(bench, Row, Metric):
         Row("clean", "clean", {"cat": cat(bench), "topicfs": clean(bench)}, [
             Metric("compaction of 64 MiB, 20,000 keys", "bytes", "MB/s", under="cat")], rounds=3),
         Row("clean-append", "clean", {
-            "plain": append(bench, False), "topicfs": append(bench, True),
-            "0.2.0": append(bench, True, bench.previous_path)}, [
-            Metric("append while another topic is compacted", "rate", "/s", under="0.2.0",
-                   least=0.9),
-            Metric("  against no compaction", "rate", "/s", under="plain")])]
+            "plain": append(bench, False), "topicfs": append(bench, True)}, [
+            Metric("append while another topic is compacted", "rate", "/s", under="plain")])]

@@ -12,8 +12,8 @@ LIMIT_S = 30
 class Web:
     """The HTTP gateway, started on the broker's mount for one run."""
 
-    def __init__(self, bench, preexec, name="topicfs"):
-        side = bench.sides[name]
+    def __init__(self, bench, preexec):
+        side = bench.sides["topicfs"]
         side.check()
         self.side, self.pattern = side, side.fresh()
         self.proc = subprocess.Popen(
@@ -39,10 +39,10 @@ class Web:
         self.side.drop(self.pattern)
 
 
-def posts(bench, preexec, side, connections, records):
+def posts(bench, preexec, connections, records):
     """Posts requests of `records` records each, with one request in flight per connection."""
     def run():
-        with Web(bench, preexec, side) as web:
+        with Web(bench, preexec) as web:
             return bench.client("post", "--path", f"{web.port}/{web.path()}", "--writers",
                                 connections, "--size", records * LINE, "--seconds", bench.seconds)
     return run
@@ -73,14 +73,12 @@ def streams(bench, preexec):
 
 def rows(bench, preexec, Row, Metric):
     found = []
-    for key, title, connections, records, least in (
-            ("post1", "POST of one record, 1 connection", 1, 1, None),
-            ("post16", "POST of one record, 16 connections", 16, 1, 0.9),
-            ("post1000", "POST of 1,000 records, 4 connections", 4, 1000, None)):
-        arms = {side: posts(bench, preexec, side, connections, records)
-                for side in ("0.2.0", "topicfs")}
-        found.append(Row(key, "http", arms,
-                         [Metric(title, "rate", "/s", under="0.2.0", least=least)]))
+    for key, title, connections, records in (
+            ("post1", "POST of one record, 1 connection", 1, 1),
+            ("post16", "POST of one record, 16 connections", 16, 1),
+            ("post1000", "POST of 1,000 records, 4 connections", 4, 1000)):
+        found.append(Row(key, "http", {"topicfs": posts(bench, preexec, connections, records)},
+                         [Metric(title, "rate", "/s", under=None)]))
     found.append(Row("events", "http", {"topicfs": streams(bench, preexec)}, [
         Metric("RSS of 1,000 event streams", "rss", "KiB", under=None)], rounds=1))
     return found

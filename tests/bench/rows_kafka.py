@@ -172,10 +172,10 @@ class Server:
 
 
 class Topicfs(Server):
-    """`topicfs broker --kafka`, without a mount. `program` can be bench.previous_path."""
+    """`topicfs broker --kafka`, without a mount."""
 
-    def __init__(self, bench, preexec, size, certs=None, settings=(), program=None):
-        program = program or bench.broker_path
+    def __init__(self, bench, preexec, size, certs=None, settings=()):
+        program = bench.broker_path
         super().__init__(bench, "kafka-topicfs", size, certs)
         secure = ["--users", "--tls-cert", certs / "gateway.pem", "--tls-key",
                   certs / "gateway.key"] if certs else []
@@ -189,7 +189,7 @@ class Topicfs(Server):
             self.addresses.append(kafka)
             self.processes.append(spawn(
                 [program, "broker", "--data", self.dirs[i], "--kafka", kafka, *secure,
-                 *bench.no_trash(program),
+                 *bench.no_trash,
                  *(word for setting in settings for word in ("--set", setting)),
                  *(cluster if size > 1 else [])], preexec))
         if certs:

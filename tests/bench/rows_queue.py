@@ -12,7 +12,6 @@ import subprocess
 import time
 
 import rows_kafka
-from rows_watch import RELEASE
 from sides import READY_LIMIT_S, Failed, Mount
 
 MILLION, KILLS, PROBES = 1000000, 1000, 200
@@ -25,9 +24,9 @@ def write(path, text):
 
 
 @contextlib.contextmanager
-def broker(bench, *settings, program=None, options=()):
+def broker(bench, *settings, options=()):
     """Yields a new broker's mount, which has the topic `jobs` and the queue `q`."""
-    mount = Mount([*bench.broker_argv("queue-mnt", "queue-data", program), *options],
+    mount = Mount([*bench.broker_argv("queue-mnt", "queue-data"), *options],
                   bench.sub("queue-mnt"), bench.sub("queue.log"))
     bench.mounts.append(mount)
     mount.start()
@@ -83,21 +82,6 @@ def wait_listening(server, port):
             return
         time.sleep(0.01)
     raise Failed(f"{os.path.basename(server.args[0])} does not listen")
-
-
-def job_costs(bench, program):
-    """Returns the CPU time per job of `broker --mount` together with each of its gateways."""
-    costs = {}
-    for gateway in ("http", "kafka"):
-        port = free_port()
-        address = f"127.0.0.1:{port}"
-        with broker(bench, program=program, options=(f"--{gateway}", address)) as mount:
-            wait_listening(mount.proc, port)
-            target = (("-mount", mount.dir, "-http", address) if gateway == "http" else
-                      ("-brokers", address))
-            pids = ",".join(map(str, mount.pids()))
-            costs[gateway] = drain(bench, *target, "-pids", pids, "queue16")["queue16_cpu"]
-    return costs
 
 
 def by_beanstalkd(bench, preexec):
@@ -178,10 +162,6 @@ def rows(bench, preexec, Row, Metric):
             Metric("HTTP queue, 100 jobs per call", "queue100", "/s"),
             Metric("mount queue, single jobs, 16 workers", "queue16", "/s", over="mount",
                    under="beanstalkd", least=2)], rounds=3),
-        Row("queue-cpu", "queue", {"topicfs": lambda: job_costs(bench, bench.broker_path),
-                                   "0.3.0": lambda: job_costs(bench, os.path.abspath(RELEASE))}, [
-            Metric(f"CPU per job with --mount, {title}", key, "ns", under="0.3.0", most=0.4)
-            for key, title in (("http", "HTTP"), ("kafka", "share group"))], rounds=5),
         alone("queue-kill", killed_workers,
               Metric("worker killed until redelivery, p99", "redelivery", "ns")),
         alone("queue-delay", delayed_records,

@@ -16,15 +16,15 @@ SECONDS, EXIT_LIMIT_S = 4, 30
 PAGE_CACHE_EACH = 200 << 20
 
 
-def cpu_hierarchy(quota_us=QUOTA_US):
+def cpu_hierarchy():
     """Returns the directory whose children have the CPU controller, and the files of a quota."""
     for line in pathlib.Path("/proc/self/mounts").read_text(errors="replace").splitlines():
         _, path, kind, options, *_ = line.split()
         top = pathlib.Path(path)
         if kind == "cgroup" and "cpu" in options.split(","):
-            return top, {"cpu.cfs_period_us": PERIOD_US, "cpu.cfs_quota_us": quota_us}
+            return top, {"cpu.cfs_period_us": PERIOD_US, "cpu.cfs_quota_us": QUOTA_US}
         if kind == "cgroup2" and "cpu" in (top / "cgroup.subtree_control").read_text().split():
-            return top, {"cpu.max": f"{quota_us} {PERIOD_US}"}
+            return top, {"cpu.max": f"{QUOTA_US} {PERIOD_US}"}
     raise Failed("no cgroup hierarchy has the cpu controller enabled")
 
 

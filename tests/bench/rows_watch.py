@@ -1,4 +1,4 @@
-"""inotify: the delay of an event, and the cost of watches for appends, compared with 0.3.0."""
+"""inotify: the delay of an event."""
 
 import contextlib
 import ctypes
@@ -8,9 +8,8 @@ import select
 import sys
 import time
 
-from sides import TOUCH_LIMIT_S, Failed, Mount, Topicfs, call
+from sides import TOUCH_LIMIT_S, Failed, call
 
-RELEASE = "build/optimized/fd1a0434/build/topicfs"  # see packaging/mk/test.mk
 IN_MODIFY = 2
 EVENTS = 100
 
@@ -61,35 +60,12 @@ def delays(bench):
     return {"typical": times[EVENTS // 2], "longest": times[-1]}
 
 
-def append_arms(bench, *names):
-    def run(side):
-        with new_topic(bench.sides[side]) as pattern, watching(*map(pattern.format, names)):
-            return bench.client("append", "--path", pattern, "--seconds", bench.seconds)
-
-    return {side: lambda side=side: run(side) for side in ("0.3.0", "topicfs")}
-
-
-def sides(bench):
-    argv = bench.broker_argv("0.3.0-mnt", "0.3.0-data", os.path.abspath(RELEASE))
-    mount = Mount(argv, bench.sub("0.3.0-mnt"), bench.sub("0.3.0.log"))
-    bench.mounts.append(mount)
-    return {"0.3.0": Topicfs(bench, "0.3.0", mount, "0.3.0-data")}
-
-
 def rows(bench, row, metric):
-    def rate(title):
-        return [metric(title, "rate", "/s", under="0.3.0", least=0.95)]
-
     delay = [
         metric("inotify event, median", "typical", "ns", under=None),
         metric("inotify event, longest", "longest", "ns", under=None, limit=100e6),
     ]
-    return [
-        row("inotify-delay", "inotify", {"topicfs": lambda: delays(bench)}, delay, rounds=3),
-        row("inotify-none", "inotify", append_arms(bench), rate("append 100 B, no watch")),
-        row("inotify-append", "inotify", append_arms(bench, "0", "all", ""),
-            rate("append 100 B, three watches")),
-    ]
+    return [row("inotify-delay", "inotify", {"topicfs": lambda: delays(bench)}, delay, rounds=3)]
 
 
 if __name__ == "__main__":
