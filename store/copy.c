@@ -8,7 +8,7 @@
  * 2. Write a checkpoint with the new end, if the current one claims that more is durable.
  * 3. Restart the journal, if one of its entries refers to the log. Before that, data that other
  *    logs have only in the journal is synced in place.
- * 4. Erase the log's slots in the `debts` file.
+ * 4. Erase the log's slots in the `debts` file, and remove `spool` if it has bytes of the log.
  * 5. Truncate the files (plog_truncate.c).
  *
  * After a crash between any two steps, the log ends at its old end or between that and the new end.
@@ -120,7 +120,7 @@ static int settle_journal(struct store *s)
 }
 
 /* Erases the partition's slots in `debts`, so that they cannot restore truncated lines. Returns
- * whether the file needs a sync. */
+ * whether the file and the data directory need a sync. */
 static bool erase_debts(struct store *s, const struct part *part)
 {
 	bool found = false;
@@ -140,8 +140,11 @@ static bool erase_debts(struct store *s, const struct part *part)
 
 static int forget_debts(struct store *s, const struct part *part)
 {
-	int err = erase_debts(s, part) ? disk_fsync(s->disk, s->debt_fd) : 0;
+	int err = spooling_forget(s, part->plog);
 
+	if (!err && erase_debts(s, part))
+		err = (s->debt_mem ? disk_fsync(s->disk, s->debt_fd) : 0)
+			      ?: disk_sync_dir(s->disk, ".");
 	if (!err && s->cuts.submitted == s->cuts.synced)
 		s->cuts.submitted = s->cuts.synced = s->cuts.erased;
 	return err;
@@ -196,6 +199,8 @@ static int truncate_begin(struct store *s, struct part *part)
 		err = store_part_make(s, part->plog);
 	if (!err)
 		err = plog_find_end(part->plog, part->plog->next_offset, &point);
+	if (!err)
+		err = spooling_forget(s, part->plog);
 	if (!err && is_in_journal(s, part))
 		err = settle_journal(s);
 	return describes_later(err) ? -EAGAIN : err;
@@ -528,10 +533,16 @@ static int release_end(struct store *s, struct part *part, int64_t offset, struc
 			ckpt_begin(s);
 		return s->ckpt_busy ? wait_for_disk(s) : -EBUSY;
 	}
+	if (spooling_forget(s, p))
+		return -EBUSY;
 	if (!erase_debts(s, part))
 		return 0;
+	if (!s->debt_mem)
+		return -EBUSY;
 	if (s->cuts.submitted == s->cuts.synced) {
-		s->cuts.req = (struct disk_req){ .op = DISK_OP_FDATASYNC, .fd = s->debt_fd };
+		s->cuts.req = (struct disk_req){
+			.op = DISK_OP_SYNC_SEGMENT, .fd = s->debt_fd, .fd2 = s->debt_fd, .dir = "."
+		};
 		if (store_submit(s, &s->cuts.req, s))
 			return -EBUSY;
 		s->cuts.submitted = s->cuts.erased;

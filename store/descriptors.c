@@ -99,6 +99,10 @@ static unsigned sync_and_close(struct store *s, struct part *part)
 
 	if (part->syncing || !part->plog || s->failed)
 		return 0;
+	/* Unlike a failed sync, a failed write can be repeated. */
+	for (uint32_t i = 0; i < part->plog->seg_cnt; i++)
+		if (segment_flush(part->plog->segs[i]))
+			return 0;
 	list_remove(&part->written_link);
 	err = sync_blocking(s, part->plog);
 	if (err)

@@ -12,7 +12,7 @@
 
 void store_erase_journal(struct store *s)
 {
-	s->erasure.is_wanted = true;
+	s->erasure.is_wanted = s->erasure.has_spooled = true;
 	s->erasure.seed = 0;
 }
 
@@ -57,6 +57,8 @@ bool erasure_tick(struct store *s)
 {
 	struct journal *j = &s->journal;
 
+	if (s->erasure.has_spooled)
+		s->erasure.has_spooled = spooling_stop(s);
 	if (s->erasure.is_wanted && s->ring == RING_NONE)
 		truncate_unused(s);
 	if (!s->erasure.is_wanted || s->ring != RING_ON || s->ring_pending)

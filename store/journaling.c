@@ -68,25 +68,6 @@ int ring_renew(struct store *s)
 	return err;
 }
 
-/* Allocates what is journaled in both files, so that a replay meets no ENOSPC. The extra space
- * saves calls, and grows with the file so that many small partitions stay small. */
-static int part_allocate(struct store *s, const struct plog_stretch *st, unsigned cnt)
-{
-	for (unsigned i = 0; i < cnt; i++) {
-		uint64_t end = st[i].pos + st[i].len, *alloc;
-		int err;
-
-		alloc = st[i].is_meta ? &st[i].seg->meta_alloc : &st[i].seg->data_alloc;
-		if (end <= *alloc)
-			continue;
-		err = disk_allocate_ahead(s->disk, st[i].fd, st[i].pos, end,
-					  MIN(end / 4, (uint64_t)STORE_AHEAD_BYTES), alloc);
-		if (err)
-			return err;
-	}
-	return 0;
-}
-
 static int put_stretch(struct store *s, struct part *part, const struct plog_stretch *st)
 {
 	struct journal_entry e = {
@@ -163,10 +144,10 @@ static enum put_result put_part(struct store *s, struct part *part)
 	need += bytes + (size_t)cnt * journal_entry_len(0);
 	if (need > journal_room(&s->journal, false))
 		return before ? PUT_LATER : PUT_IN_PLACE;
-	if (part_allocate(s, st, (unsigned)cnt))
-		return PUT_IN_PLACE;
+	/* A replay must not fail on a full disk. */
 	for (int i = 0; i < cnt && !err; i++)
-		err = put_stretch(s, part, &st[i]);
+		err = segment_allocate(st[i].seg, !st[i].is_meta, st[i].pos, st[i].pos + st[i].len)
+			      ?: put_stretch(s, part, &st[i]);
 	if (err) {
 		journal_rewind(&s->journal, before);
 		return PUT_IN_PLACE;

@@ -528,15 +528,10 @@ static int write_run(struct plog *p, int64_t now_ms, const uint8_t *values, size
 	struct segment *seg = plog_active(p);
 	const struct buf *descs = &p->cache->out_desc;
 	int meta = segment_fd(seg, SEGMENT_META), data = segment_fd(seg, SEGMENT_DATA), r;
-	bool defers = disk_defers(p->disk, len);
 
 	if (meta < 0 || data < 0)
 		return meta < 0 ? meta : data;
-	r = disk_append(p->disk, meta, &(struct iovec){ descs->data, descs->len }, 1, seg->meta_len,
-			defers);
-	if (!r && len)
-		r = disk_append(p->disk, data, &(struct iovec){ (void *)(uintptr_t)values, len }, 1,
-				seg->data_len, defers);
+	r = segment_write(seg, descs, &(struct iovec){ (void *)(uintptr_t)values, len }, 1, true);
 	if (r)
 		return plog_undone(p, r);
 	advance_log(p, now_ms, descs, values);

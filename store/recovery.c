@@ -572,7 +572,7 @@ static int foreign_name(void *ctx, const char *name)
 		"lost+found",	     "socket",		"clean-shutdown.new",
 		"watermarks",	     "watermarks.new",	"peer-versions",
 		"peer-versions.new", "bucket-snapshot", "bucket-snapshot.new",
-		DROPPED_DIR,	     "aborts"
+		DROPPED_DIR,	     "aborts",		"spool"
 	};
 	struct foreign *f = ctx;
 	size_t len = strlen(name);
@@ -626,6 +626,10 @@ int store_recover(struct store *s, struct store_open_report *rep)
 	/* The supervisor's memory has outlived the page cache that it describes. */
 	if (rep->is_remounted)
 		kept_forget(s);
+	/* This precedes the journal's replay, which overwrites whatever a power loss has garbled.
+	 */
+	if (!err)
+		err = spooling_recover(s, rep);
 	if (!err)
 		err = kept_resume(s, &goes_on);
 	if (goes_on) {

@@ -64,7 +64,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	d->relieve_ctx = s;
 	s->config = *config;
 	s->lock_fd = s->old_lock_fd = s->make_fd = s->ckpt_fd = s->debt_fd = -1;
-	s->ckpt_growth.fd = -1;
+	s->ckpt_growth.fd = s->spooling.fd = -1;
 	list_init(&s->parts);
 	list_init(&s->want);
 	list_init(&s->points);
@@ -114,6 +114,7 @@ void store_free(struct store *s)
 {
 	if (!s)
 		return;
+	spooling_detach(s);
 	s->disk->relieve = NULL;
 	s->disk->is_limited = s->disk->is_congested = false;
 	for (unsigned i = 0; i < STORE_WRITE_OUTS; i++)
@@ -234,6 +235,7 @@ void store_appended(struct store *s, struct plog *p, size_t len)
 	struct part *part = store_part_of(p);
 
 	part->touched = true;
+	s->spooling.append_cnt += p->config.may_spool;
 	part->dirty_bytes += len;
 	s->dirty_total += len;
 	s->space_bytes += len;
@@ -444,7 +446,7 @@ int store_close(struct store *s)
 		scrub_end(s);
 	segment_unhold(s->scrub.again);
 	s->scrub.again = NULL;
-	err = s->failed ? -EIO : clean_stop(s);
+	err = s->failed ? -EIO : spooling_stop(s) ?: clean_stop(s);
 	LIST_FOREACH(node, &s->parts) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
 

@@ -16,6 +16,7 @@
  *   journal                 redo ring, and the lock (flock on its descriptor) that keeps others out
  *   checkpoint              two slots: log starts and recovery points of all partitions
  *   debts                   mapped slots of what is owed (debt.h)
+ *   spool                   recent small appends, while the store is busy (disk/spool.h)
  *   meta.properties         Kafka's file: version, cluster.id, directory.id (base64url)
  *   clean-shutdown          marker: incarnation, boot id; its removal is synced before appends
  *   TOPIC-PARTITION/        segments, partition.metadata (topic id)
@@ -308,6 +309,11 @@ struct store_sweeper {
  * partition needs its name. It is then renamed to "….stray".
  */
 MUST_CHECK int store_sweep(struct store *s, const struct store_sweeper *sweeper);
+
+/* Limits the size of `spool` from the next busy period. */
+void store_limit_spool(struct store *s, uint64_t bytes);
+/* The memory that is mapped for spooled appends now. */
+size_t store_spool_bytes(const struct store *s);
 
 /* The limits and counters of the key indexes (store/log/key_index.h). */
 struct key_pool *store_key_pool(struct store *s);

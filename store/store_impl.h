@@ -51,8 +51,6 @@
 #define STORE_OPENINGS_MAX 3U
 /* Partitions that the background syncs at one time: leaves a pool thread for who waits. */
 #define STORE_SYNCS_BACKGROUND 2U
-/* The most that is allocated ahead in each file of a partition that is fsynced. */
-#define STORE_AHEAD_BYTES JOURNAL_FSYNC_MAX
 /* Stretches of one fsync: two files each of three segments; more go in place. */
 #define STORE_STRETCH_MAX 6U
 /* Bytes of the ring that are zeroed by one request. */
@@ -334,7 +332,8 @@ struct store {
 	struct {
 		unsigned unsynced_cnt; /* the parts with has_unsynced_cut */
 		bool has_waiters;      /* the next completed request sends STORE_DRAINED */
-		/* Counts of the erasures in `debts`. req is in flight if submitted > synced. */
+		/* Counts of the erasures in `debts` and the removals of `spool`. req is in flight
+		 * if submitted > synced. */
 		uint64_t erased, submitted, synced;
 		struct disk_req req;
 	} cuts;
@@ -362,9 +361,17 @@ struct store {
 	} descriptors;
 
 	struct {
-		bool is_wanted;
+		bool is_wanted, has_spooled;
 		uint64_t seed, end_block; /* it is complete when this ring reaches this block */
 	} erasure;
+
+	struct {
+		int fd;
+		void *mem; /* the mapping behind disk->spool */
+		size_t len;
+		uint32_t append_cnt;		       /* since counted_ms */
+		int64_t counted_ms, busy_ms, retry_ms; /* mono */
+	} spooling;
 
 	struct saving savings[STORE_SAVE_CNT];
 	struct list notes, free_notes;
@@ -422,6 +429,18 @@ bool erasure_tick(struct store *s);
 /* indexing.c */
 void indexing_tick(struct store *s);
 int64_t indexing_deadline(const struct store *s);
+
+/* spooling.c */
+/* Completes the segment files with what an earlier process has spooled. */
+MUST_CHECK int spooling_recover(struct store *s, struct store_open_report *rep);
+void spooling_tick(struct store *s);
+int64_t spooling_deadline(const struct store *s);
+/* Writes all spooled bytes, and removes the file. */
+MUST_CHECK int spooling_stop(struct store *s);
+/* The same if the file can have bytes of this log. */
+MUST_CHECK int spooling_forget(struct store *s, const struct plog *p);
+/* Leaves the spooled bytes to the next process. */
+void spooling_detach(struct store *s);
 
 /* stall.c */
 void stall_tick(struct store *s);

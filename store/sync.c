@@ -135,8 +135,9 @@ static bool sync_walk(struct store *s, struct part *part)
 		part->req.dir = part->plog->dir;
 		part->req.dir2 = ".";
 	}
+	/* This writes the spooled bytes, which can need new blocks on a copy-on-write disk. */
 	err = store_submit(s, &part->req, part);
-	if (err == -EAGAIN)
+	if (err == -EAGAIN || disk_is_full(err))
 		return false;
 	if (err) {
 		store_fail(s, err, "sync", part->plog->dir);

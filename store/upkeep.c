@@ -202,7 +202,7 @@ void store_on_disk(struct store *s, struct disk_req *req)
 	} else if (req == &s->cuts.req) {
 		s->cuts.synced = s->cuts.submitted;
 		if (req->res < 0)
-			store_fail(s, (int)req->res, "fsync", "debts");
+			store_fail(s, (int)req->res, "fsync", "debts or the data directory");
 	} else if (!out_on_disk(s, req) && !saving_on_disk(s, req) &&
 		   !store_opening_on_disk(s, req)) {
 		sync_on_disk(s, req->ctx);
@@ -415,6 +415,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	if (s->failed)
 		return;
 	describe_due(s);
+	spooling_tick(s);
 	sync_late(s);
 	if (s->ring == RING_WANTED)
 		ring_make_step(s);
@@ -446,7 +447,7 @@ int64_t store_deadline(const struct store *s)
 	int64_t due = MIN(MIN(retention_deadline(s), s->idle_due_ms), clean_deadline(s));
 
 	due = MIN(due, MIN(scrub_deadline(s), stall_deadline(s)));
-	due = MIN(due, indexing_deadline(s));
+	due = MIN(due, MIN(indexing_deadline(s), spooling_deadline(s)));
 	if (!s->ticked || s->ring == RING_WANTED)
 		return s->mono_ms;
 	if (!list_is_empty(&s->owing)) {

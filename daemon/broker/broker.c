@@ -457,20 +457,22 @@ static void finalize_alone(struct broker *b)
 			    "cannot finalize the upgrade; write finalize");
 }
 
-/* The tables of the key indexes may take a sixteenth of the memory budget. */
-static void charge_key_indexes(struct broker *b)
+/* The tables of the key indexes and the spooled appends may each take a sixteenth of the budget. */
+static void charge_store(struct broker *b)
 {
 	struct key_pool *pool = store_key_pool(b->host.store);
 	struct memory *m = &b->host.memory;
-	const uint64_t bytes = key_pool_memory(pool);
+	const uint64_t bytes = key_pool_memory(pool) + store_spool_bytes(b->host.store);
 
-	if (m->limit)
+	if (m->limit) {
 		pool->bytes_max = MIN(pool->bytes_max, m->limit / 16);
-	if (bytes > b->key_index_bytes)
-		memory_charge(m, MEMORY_STATE, UINT32_MAX, bytes - b->key_index_bytes);
-	else if (bytes < b->key_index_bytes)
-		memory_release(m, MEMORY_STATE, UINT32_MAX, b->key_index_bytes - bytes);
-	b->key_index_bytes = bytes;
+		store_limit_spool(b->host.store, m->limit / 16);
+	}
+	if (bytes > b->store_bytes)
+		memory_charge(m, MEMORY_STATE, UINT32_MAX, bytes - b->store_bytes);
+	else if (bytes < b->store_bytes)
+		memory_release(m, MEMORY_STATE, UINT32_MAX, b->store_bytes - bytes);
+	b->store_bytes = bytes;
 }
 
 void broker_tick(struct broker *b)
@@ -481,7 +483,7 @@ void broker_tick(struct broker *b)
 
 	stopwatch_learn(&b->host.parts->clock, began_us);
 	store_tick(b->host.store, b->host.wall_ms, mono);
-	charge_key_indexes(b);
+	charge_store(b);
 	spent_us = host_mono_us() - began_us;
 	if (b->host.mono_us - b->request_us < OPEN_QUIET_US) {
 		store_rest_cleaning(b->host.store, mono + 1 + CLEAN_REST_BUSY * spent_us / 1000);

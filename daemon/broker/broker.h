@@ -59,7 +59,7 @@ struct broker {
 	struct values values;
 	struct broker_health *health;
 	struct follower *follower; /* NULL unless this is a bucket mount */
-	uint64_t key_index_bytes;  /* charged to the memory budget */
+	uint64_t store_bytes;	   /* charged to the memory budget */
 	/* Where the opening of logs in the background has got to, with host.open_serial. */
 	int64_t open_due_us; /* mono: when the next of them are opened */
 	uint32_t open_partition;

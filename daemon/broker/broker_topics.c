@@ -216,6 +216,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->log_config->is_in_cluster = b->host.cluster;
 	t->log_config->sets_has_batches =
 		metadata_version(host_metadata(&b->host)) >= SINCE_HAS_BATCHES;
+	t->log_config->may_spool = metadata_version(host_metadata(&b->host)) >= SINCE_SPOOL;
 	t->log_config->awaits_upload = topic_config_uploads(&c);
 	/* The settings may have changed while this broker was down, so nothing is deleted yet. */
 	if (b->host.parts->is_rejoining || t->entry) {

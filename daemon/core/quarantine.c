@@ -78,8 +78,11 @@ static void record(const struct work_scope *w)
 
 static void on_fatal(int number, siginfo_t *info, void *context)
 {
-	/* A signal from another process is a kill, which says nothing about the object. */
-	if (current_work && *current_work->name && (info->si_code > 0 || info->si_pid == getpid()))
+	/* Neither a kill nor a failed disk behind a mapped file says anything about the object. */
+	const bool is_own = info->si_code > 0 ? number != SIGBUS || info->si_code != BUS_ADRERR
+					      : info->si_pid == getpid();
+
+	if (current_work && *current_work->name && is_own)
 		record(current_work);
 	for (size_t i = 0; i < ARRAY_CNT(fatal_signals); i++)
 		sigaction(fatal_signals[i], &the.previous[i], NULL);

@@ -1,5 +1,6 @@
 #include "lib/io/disk.h"
 
+#include "lib/base/limits.h"
 #include "lib/base/log.h"
 #include "lib/io/machine.h"
 #include "lib/io/mount_id.h"
@@ -35,6 +36,10 @@
 /* Descriptors that are not given to files. */
 #define IO_FD_RESERVE 64U
 #define IO_FD_TABLE 32768U
+/* Writing this many appends per second takes well under a hundredth of a core. */
+#define SPOOL_RATE 400U
+/* This is half of the default journal, whose syncs write the spooled bytes in any case. */
+#define SPOOL_LEN (32U * MIB)
 /* cachestat(2), Linux 6.5; Debian 12's headers do not know it. */
 #define IO_SYS_CACHESTAT 451
 
@@ -696,6 +701,8 @@ int io_disk_open(const char *data_dir, const struct io_disk_config *config, stru
 		return -ENOMEM;
 	io->d.ops = &IO_DISK_OPS;
 	io->d.bulk_threads = pools_bulk_threads(config->cores);
+	io->d.spool_rate = SPOOL_RATE;
+	io->d.spool_len = SPOOL_LEN;
 	io->fd_max = io_fd_max();
 	io->refuse_direct = config->refuse_direct;
 	io->event_fd = -1;

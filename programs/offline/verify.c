@@ -109,6 +109,7 @@ static int on_top_name(void *ctx, const char *name)
 		"lost+found",
 		"socket",
 		"dropped",
+		"spool",
 	};
 	struct names *n = ctx;
 	char topic[TOPIC_NAME_MAX + 1];

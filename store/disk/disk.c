@@ -2,6 +2,7 @@
 
 #include "lib/base/limits.h"
 #include "lib/base/log.h"
+#include "store/disk/spool.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -23,6 +24,17 @@ static void settle_file(const struct disk *d, int fd, uint64_t end)
 {
 	if (first_pending(d, fd) < end)
 		disk_settle(d);
+}
+
+bool disk_is_spooled(const struct disk *d, int fd, uint64_t end)
+{
+	return spool_start(d->spool, fd) < end;
+}
+
+int disk_flush(struct disk *d, int fd)
+{
+	disk_settle(d);
+	return spool_flush(d->spool, fd);
 }
 
 int disk_open(struct disk *d, const char *path, unsigned flags, int *ret_fd)
@@ -79,6 +91,9 @@ bool disk_is_closing(const struct disk *d, int fd)
 int disk_close(struct disk *d, int fd)
 {
 	settle_file(d, fd, UINT64_MAX);
+	/* Only a file that is no longer wanted is closed without a sync. */
+	if (spool_flush(d->spool, fd))
+		spool_discard(d->spool, fd);
 	if (d->cold.fd == fd)
 		d->cold.fd = -1;
 	/* One request takes over the close. When it is reaped, it passes the close to the next. */
@@ -94,8 +109,11 @@ int disk_close(struct disk *d, int fd)
 
 static ssize_t read_some(struct disk *d, int fd, void *buf, size_t len, uint64_t pos)
 {
-	uint64_t first = first_pending(d, fd);
+	const uint64_t first = first_pending(d, fd), spooled = spool_start(d->spool, fd);
 
+	if (pos >= spooled)
+		return (ssize_t)spool_read(d->spool, fd, buf, len, pos);
+	len = MIN(len, spooled - pos);
 	if (pos < first || !d->behind)
 		return d->ops->read(d, fd, buf, d->behind ? MIN(len, first - pos) : len, pos);
 	if (d->reads_pending)
@@ -159,10 +177,11 @@ int disk_read_file(struct disk *d, const char *path, size_t max, struct buf *b)
 int disk_writev(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64_t pos)
 {
 	struct iovec left[8];
-	int first = 0;
+	int first = 0, err = disk_flush(d, fd);
 
 	PRE(cnt > 0 && cnt <= (int)ARRAY_CNT(left));
-	disk_settle(d);
+	if (err)
+		return err;
 	for (int i = 0; i < cnt; i++)
 		left[i] = iov[i];
 	while (first < cnt) {
@@ -202,15 +221,16 @@ bool disk_defers(const struct disk *d, size_t len)
 int disk_append(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64_t pos,
 		bool may_defer)
 {
-	return may_defer && d->behind->put(d->behind, fd, iov, cnt, pos)
-		       ? 0
-		       : disk_writev(d, fd, iov, cnt, pos);
+	int err = spool_flush(d->spool, fd);
+
+	if (err || (may_defer && d->behind->put(d->behind, fd, iov, cnt, pos)))
+		return err;
+	return disk_writev(d, fd, iov, cnt, pos);
 }
 
 int disk_truncate(struct disk *d, int fd, uint64_t len)
 {
-	disk_settle(d);
-	return d->ops->truncate(d, fd, len);
+	return disk_flush(d, fd) ?: d->ops->truncate(d, fd, len);
 }
 
 int disk_allocate(struct disk *d, int fd, uint64_t pos, uint64_t len)
@@ -238,8 +258,7 @@ int disk_allocate_ahead(struct disk *d, int fd, uint64_t pos, uint64_t end, uint
 
 int disk_fsync(struct disk *d, int fd)
 {
-	disk_settle(d);
-	return d->ops->fsync(d, fd);
+	return disk_flush(d, fd) ?: d->ops->fsync(d, fd);
 }
 
 int disk_stat(struct disk *d, const char *path, struct disk_stat *ret)
@@ -250,8 +269,7 @@ int disk_stat(struct disk *d, const char *path, struct disk_stat *ret)
 
 int disk_fstat(struct disk *d, int fd, struct disk_stat *ret)
 {
-	disk_settle(d);
-	return d->ops->fstat(d, fd, ret);
+	return disk_flush(d, fd) ?: d->ops->fstat(d, fd, ret);
 }
 
 int disk_rename(struct disk *d, const char *from, const char *to)
@@ -358,12 +376,22 @@ int disk_random(struct disk *d, void *buf, size_t len)
 	return d->ops->random(d, buf, len);
 }
 
+/* A read request only loads pages that have been in the file. */
+static int flush_for(struct disk *d, const struct disk_req *req)
+{
+	if (req->op == DISK_OP_READ)
+		return 0;
+	return spool_flush(d->spool, req->fd)
+		       ?: disk_req_uses(req, req->fd2) ? spool_flush(d->spool, req->fd2)
+						       : 0;
+}
+
 int disk_submit(struct disk *d, struct disk_req *req)
 {
 	int err;
 
 	disk_settle(d);
-	err = d->ops->submit(d, req);
+	err = flush_for(d, req) ?: d->ops->submit(d, req);
 	if (err)
 		return err;
 	req->closes[0] = req->closes[1] = false;
@@ -420,6 +448,8 @@ void disk_put_back(struct disk *d, struct disk_req *req)
 bool disk_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
 {
 	settle_file(d, fd, pos + len);
+	if (disk_is_spooled(d, fd, pos + len) && disk_flush(d, fd))
+		return false;
 	return d->ops->is_warm(d, fd, pos, len);
 }
 

@@ -62,6 +62,7 @@ enum disk_op {
 };
 
 struct disk;
+struct spool; /* spool.h */
 
 struct disk_req {
 	enum disk_op op;
@@ -166,6 +167,12 @@ struct disk {
 	struct write_behind *behind; /* borrowed, or NULL */
 	/* Reads may get pending appends without waiting, because only a sender gets the result. */
 	bool reads_pending;
+	/* Spooling pays above this many appends per second, in a mapping of this size. 0: never. */
+	uint32_t spool_rate;
+	size_t spool_len;
+	struct spool *spool; /* borrowed, or NULL */
+	uint32_t spool_cnt;  /* tells it from the earlier ones */
+	int64_t mono_ms;     /* the time of the store's last tick */
 };
 
 /* Waits for the pending appends. Call it before revealing the state of a log, except in a send. */
@@ -275,6 +282,10 @@ void disk_put_back(struct disk *d, struct disk_req *req);
 void disk_wait(struct disk *d);
 /* Whether these bytes are in the page cache, so that a splice of them would not wait. May guess. */
 bool disk_is_warm(struct disk *d, int fd, uint64_t pos, size_t len);
+/* Whether any of the file's bytes before `end` are spooled, so that only disk_read() gets them. */
+bool disk_is_spooled(const struct disk *d, int fd, uint64_t end);
+/* Writes the file's spooled bytes, for a reader with a descriptor of its own. Accepts -1. */
+MUST_CHECK int disk_flush(struct disk *d, int fd);
 /* The process's own descriptor behind fd, for splice; -1 on a disk that has none. */
 int disk_os_fd(struct disk *d, int fd);
 /* Forgets what the page cache holds of a file (after a sync of it), so that reads show what the

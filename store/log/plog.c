@@ -434,18 +434,11 @@ static void advance(struct plog *p, int64_t now_ms, uint32_t cnt, uint64_t len, 
 	p->dirty = true;
 }
 
-static int write_pieces(struct plog *p, const struct iovec *iov, int iov_cnt)
-{
-	struct segment *seg = plog_active(p);
-
-	return disk_writev(p->disk, seg->data_fd, iov, iov_cnt, seg->data_len);
-}
-
 /* One line more on top of what is owed already: one write, and the slot. */
 static int append_owed(struct plog *p, int64_t now_ms, const struct iovec *iov, int iov_cnt,
 		       size_t len, struct plog_appended *ret)
 {
-	int r = write_pieces(p, iov, iov_cnt);
+	int r = segment_write(plog_active(p), NULL, iov, iov_cnt, false);
 
 	if (r)
 		return plog_undone(p, r);
@@ -563,13 +556,8 @@ static int append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
 {
 	struct segment *seg = plog_active(p);
 	/* No reply of the mount acknowledges such a batch. */
-	bool defers = h->attr & BATCH_COMPRESSED && disk_defers(p->disk, h->data_len);
-	int r;
+	int r = segment_write(seg, desc, iov, iov_cnt, h->attr & BATCH_COMPRESSED);
 
-	r = disk_append(p->disk, seg->meta_fd, &(struct iovec){ desc->data, desc->len }, 1,
-			seg->meta_len, defers);
-	if (!r && h->data_len)
-		r = disk_append(p->disk, seg->data_fd, iov, iov_cnt, seg->data_len, defers);
 	if (r)
 		return plog_undone(p, r);
 	*ret = (struct plog_appended){

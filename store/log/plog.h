@@ -76,6 +76,7 @@ struct plog_config {
 	 */
 	bool is_in_cluster;
 	bool sets_has_batches;	/* in new headers; see struct segment_head */
+	bool may_spool;		/* every release that can open the directory knows `spool` */
 	bool key_index;		/* key.index */
 	uint32_t partition_cnt; /* of the topic, for plog.has_misplaced_key; 0: unknown */
 };
@@ -182,6 +183,7 @@ struct plog {
 	struct batch_cache *cache; /* see plog_init() */
 	bool cache_owned;
 	uint32_t round;		  /* of the disk, when a descriptor of it was used last */
+	uint32_t spool_cnt;	  /* of the disk, when an append was last spooled */
 	bool set_aside;		  /* a segment's name was no file */
 	bool sync_failed;	  /* by an append: the process must stop */
 	bool syncs_late;	  /* plog_open() need not sync what it trusts and changes */

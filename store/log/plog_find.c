@@ -367,6 +367,8 @@ static bool may_send(struct segment *seg, const struct batch_head *h)
 {
 	const struct batch *b;
 
+	if (disk_is_spooled(seg->plog->disk, seg->data_fd, h->data_pos + h->data_len))
+		return false;
 	if (format_is_bare(h) && !segment_is_sendable(seg, h) && !segment_stored_batch(seg, h, &b))
 		segment_set_sendable(seg, h, b->compressed);
 	return segment_is_sendable(seg, h);

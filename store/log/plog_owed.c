@@ -52,7 +52,7 @@ int plog_describe(struct plog *p)
 	r = segment_fd(seg, SEGMENT_META);
 	/* Where this fails half-way the same bytes are written over it the next time. */
 	if (r >= 0)
-		r = disk_write(p->disk, seg->meta_fd, mem, sizeof(mem), seg->meta_len);
+		r = segment_write(seg, &b, NULL, 0, false);
 	seg->write_seq++;
 	if (r)
 		return r;

@@ -205,6 +205,8 @@ static void fill_extent(struct segment *seg, uint64_t pos, uint64_t file_pos, ui
 		.file_pos = file_pos,
 		.len = MIN(len, max_len),
 	};
+	if (disk_is_spooled(seg->plog->disk, ret->fd, file_pos + ret->len))
+		ret->fd = -1;
 }
 
 static void fill_decoded(struct segment *seg, const struct batch *b, uint64_t pos, size_t max_len,

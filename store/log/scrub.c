@@ -27,12 +27,13 @@ int scrub_new(const struct segment *seg, struct scrub **ret)
 {
 	const struct plog *p = seg->plog;
 	size_t dir_len = strlen(p->dir) + 1;
-	struct scrub *s = calloc(1, sizeof(*s) + dir_len);
+	int r = segment_flush(seg);
+	struct scrub *s = r ? NULL : calloc(1, sizeof(*s) + dir_len);
 	uint32_t next = plog_seg_of_offset(p, seg->base_offset) + 1;
 	struct segment *n;
 
 	if (!s)
-		return -ENOMEM;
+		return r ?: -ENOMEM;
 	memcpy(s->dir, p->dir, dir_len);
 	s->disk = p->disk;
 	plog_init(&s->log, p->disk, NULL, s->dir, p->topic_id, p->partition, &p->config);

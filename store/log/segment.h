@@ -137,6 +137,15 @@ MUST_CHECK int segment_size(struct segment *seg);
 /* Finds where the records of a loaded segment end in the partition file. It reads all batch
  * metadata, and estimates the length of what follows corruption. */
 MUST_CHECK int segment_find_end(struct segment *seg, uint64_t *ret_pos);
+/* Appends batch metadata, which may be NULL, and then values to the open files. It does not change
+ * the segment's lengths. With may_defer, an I/O thread may do the writes. After an error, a part of
+ * the bytes may be in the files. */
+MUST_CHECK int segment_write(struct segment *seg, const struct buf *meta,
+			     const struct iovec *values, int cnt, bool may_defer);
+/* Writes the spooled bytes of both files. */
+MUST_CHECK int segment_flush(const struct segment *seg);
+/* Makes sure that the bytes [pos, end) of an open file have space on the disk. */
+MUST_CHECK int segment_allocate(struct segment *seg, bool is_data, uint64_t pos, uint64_t end);
 /* Counts a batch that has been written to both files, and indexes it. */
 void segment_add_batch(struct segment *seg, const struct batch_head *h);
 /* What the values take on the disk. */

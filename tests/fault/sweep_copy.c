@@ -98,6 +98,7 @@ static int run_open(struct run *r, struct store_open_report *rep)
 		.retention_ms = -1,
 		.retention_bytes = -1,
 		.index_interval_bytes = 512,
+		.may_spool = true,
 		.sets_has_batches = true,
 	};
 	int err;
@@ -168,7 +169,8 @@ static void step_append(struct run *r, unsigned i, bool as_record)
 	else
 		err = store_append_lines(r->store, r->plogs[i], r->now_ms, &iov, 1, len, 1, NULL,
 					 rnd(r) % 4, &a);
-	if (err) {
+	/* A spooled append makes no call that would fail once the process is gone. */
+	if (err || simdisk_is_stopped(r->sim)) {
 		r->failed = true;
 		return;
 	}

@@ -93,6 +93,7 @@ static struct plog_config plog_config_make(unsigned part)
 		.retention_ms = -1,
 		.retention_bytes = part ? -1 : 7000,
 		.index_interval_bytes = 512,
+		.may_spool = true,
 	};
 }
 
@@ -181,7 +182,8 @@ static void append_some(struct run *r, unsigned i, uint32_t cnt, bool late)
 	m->tried = m->appended + cnt;
 	err = store_append_lines(r->store, r->plogs[i], r->now_ms, &iov, 1, len, cnt, NULL, late,
 				 &a);
-	if (err) {
+	/* A spooled append makes no call that would fail once the process is gone. */
+	if (err || simdisk_is_stopped(r->sim)) {
 		r->failed = true;
 		return;
 	}
@@ -213,7 +215,8 @@ static void step_record(struct run *r, unsigned i)
 	rec.value_len = m->len[m->appended] - 1;
 	m->tried = m->appended + 1;
 	err = append_mixed(r->store, r->plogs[i], r->now_ms, &rec, 1, (uint64_t)m->appended, &a);
-	if (err) {
+	/* A spooled append makes no call that would fail once the process is gone. */
+	if (err || simdisk_is_stopped(r->sim)) {
 		r->failed = true;
 		return;
 	}
@@ -699,14 +702,14 @@ static void test_while_the_journal_is_full(void **state)
 	sweep_seeds(scenario_ring_full, 2, true, 1);
 }
 
-static void fail_each(int err)
+static void fail_each_with(uint64_t seed, int err)
 {
 	for (uint64_t n = 1 + part_number();; n += part_cnt()) {
 		struct run *r = malloc(sizeof(*r));
 		bool ended, met;
 
 		assert_non_null(r);
-		run_init(r, 5);
+		run_init(r, seed);
 		r->label = (unsigned)n;
 		simdisk_fail(r->sim, n, 1, err);
 		ended = scenario(r);
@@ -719,6 +722,13 @@ static void fail_each(int err)
 		if (ended && !met)
 			return;
 	}
+}
+
+/* The second disk spools appends. */
+static void fail_each(int err)
+{
+	fail_each_with(5, err);
+	fail_each_with(6, err);
 }
 
 static void test_each_call_fails_with_eio(void **state)

@@ -438,6 +438,8 @@ static bool next_of_synced(void *ctx)
 		return false;
 	switch (t->step++) {
 	case 0:
+		/* A spooled append has no call that could fail. */
+		simdisk_disk(t->m.sim)->spool_len = 0;
 		ask_mkdir(t, "t");
 		return true;
 	case 1:

@@ -301,6 +301,7 @@ int main(int argc, char **argv)
 		return 2;
 	p.m = (struct simmount){ .sim = simdisk_new(1), .next = next, .answered = answered };
 	p.m.disk = simdisk_disk(p.m.sim);
+	p.m.disk->spool_len = 0;
 	p.m.ctx = &p;
 	p.m.awake = true;
 	refused = getenv(CONFIG_REFUSE_ENV);

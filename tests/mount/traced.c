@@ -35,6 +35,8 @@ int __wrap_io_disk_open(const char *data_dir, const struct io_disk_config *confi
 	out = fopen(path, "a");
 	if (!out)
 		return -errno;
+	/* Whether it spools would depend on the speed too. */
+	(*ret)->spool_len = 0;
 	tracedisk_begin(*ret, out);
 	return 0;
 }

@@ -58,6 +58,9 @@ static void write_lines(struct program *p, unsigned partition, unsigned cnt, siz
 /* Creates a topic whose writers do not wait for the followers, and commits one record. */
 static void begin(struct program *p, unsigned partitions, int64_t bytes_per_ms)
 {
+	/* A slow sync would look like another round trip. */
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		p->c->fleet.v[i].is_steady = true;
 	script_make_topic(p, "bulk", partitions);
 	MUST(p, !program_config(p, program_mount(p), "bulk", "acks=1\nsegment.bytes=4000000\n"));
 	program_sleep(p, 500000);

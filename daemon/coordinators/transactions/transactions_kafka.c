@@ -142,7 +142,7 @@ int txn_producer_set_text(struct txn_producer *p, const void *text, uint16_t len
 	if (!copy)
 		return -ENOMEM;
 	free(p->text);
-	p->text = memcpy(copy, text, len);
+	p->text = len ? memcpy(copy, text, len) : copy;
 	p->text_len = len;
 	return 0;
 }

@@ -39,6 +39,7 @@
 	X(HAS_BATCHES, 12) /* The header of a compacted segment says whether it has batches */ \
 	X(COMMON_DEFAULTS, 12) /* No default depends on the release that created the cluster */ \
 	X(SHARE_ITEMS, 12) /* Requests about share groups are forwarded as items */ \
+	X(SPOOL, 12) /* A busy broker keeps recent appends in the file `spool` */ \
 	X(PRIVATE_LOGINS, 12) /* "`logins private`" */
 
 /* enum wire_kind */

@@ -1,6 +1,7 @@
 #include "tests/sim/lib/simdisk_impl.h"
 
 #include "lib/base/hash.h"
+#include "store/disk/spool.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -767,6 +768,7 @@ struct simdisk *simdisk_new(uint64_t seed)
 
 	d->disk.ops = &sim_ops;
 	d->rng = seed;
+	d->disk.spool_len = seed % 3 == 2 ? 0 : SPOOL_LEN_MIN;
 	d->stop_at = d->full_at = UINT64_MAX;
 	d->space = 1ULL << 40;
 	list_init(&d->pending);

@@ -21,6 +21,7 @@
 
 struct simdisk;
 
+/* Unless seed % 3 is 2, the disk spools small appends at any rate, in the smallest mapping. */
 struct simdisk *simdisk_new(uint64_t seed);
 void simdisk_free(struct simdisk *d);
 /* For the functions of disk.h. */

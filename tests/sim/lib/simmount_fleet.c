@@ -23,7 +23,7 @@ static int64_t disk_time_us(struct fleet_broker *b)
 {
 	int64_t us = 30 + (int64_t)fleet_rnd(b->fleet, 400);
 
-	if (!fleet_rnd(b->fleet, 64))
+	if (!b->is_steady && !fleet_rnd(b->fleet, 64))
 		us *= 1 + (int64_t)fleet_rnd(b->fleet, 200);
 	return b->slowness ? MIN(us * b->slowness, SLOWEST_US) : us;
 }

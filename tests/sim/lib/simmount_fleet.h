@@ -50,6 +50,7 @@ struct fleet_broker {
 	int64_t until_us;   /* when its poll(2) times out */
 	int64_t held_us;    /* it is paused until then */
 	int64_t disk_us;    /* when the pending disk requests complete; 0 if none */
+	bool is_steady;	    /* no disk request takes many times as long as usual */
 	unsigned slowness;  /* disk latency multiplier; 0 for normal speed */
 	uint32_t hold_at;   /* it is paused after this clock read; 0 for never */
 	int64_t hold_for_us;

@@ -1,0 +1,215 @@
+/*
+ * Decides when small appends are spooled (store/disk/spool.h), and owns the file `spool`.
+ *
+ * The file exists only while the store is busy. A quiet store writes each append at once, which
+ * costs it little and keeps the segment files current. Removing the file is also the one way to
+ * make its contents void, whether for a truncation, an erasure or a shutdown.
+ */
+#include "lib/base/log.h"
+#include "store/disk/spool.h"
+#include "store/store_impl.h"
+
+#include <stdio.h>
+
+#define SPOOL_PATH "spool"
+/* Appends are counted over this period, and none stays spooled for much longer. */
+#define PERIOD_MS 1000
+/* Creating the file again costs a page fault for each of its pages. */
+#define QUIET_MS 10000
+/* The files that one tick writes because of their age. */
+#define FLUSHES_MAX 16U
+
+/* Opens a segment's file, unless another segment has taken its name. */
+static int open_spooled(struct disk *d, const struct spool_name *name, int *ret_fd)
+{
+	const struct plog log = { .dir = name->dir };
+	const struct segment seg = { .plog = (struct plog *)&log,
+				     .base_offset = name->base_offset };
+	char path[SEGMENT_PATH_MAX];
+	uint8_t bytes[FORMAT_HEAD_LEN];
+	struct segment_head head;
+	ssize_t len;
+	int fd, err;
+
+	segment_path(&seg, SEGMENT_META, path);
+	err = disk_open(d, path, DISK_RDONLY, &fd);
+	if (!err) {
+		len = disk_read(d, fd, bytes, sizeof(bytes), 0);
+		err = disk_close(d, fd) ?: (int)MIN(len, 0);
+	}
+	if (!err && (format_get_head(bytes, (size_t)len, &head) || head.seed != name->seed))
+		return -ENOENT;
+	segment_path(&seg, name->is_data ? SEGMENT_DATA : SEGMENT_META, path);
+	if (!err)
+		err = disk_open(d, path, 0, ret_fd);
+	return store_is_missing(err) || err == -ENOTDIR ? -ENOENT : err;
+}
+
+/* A power loss can bring the file back, until a truncation has waited for `cuts`. */
+static int remove_file(struct store *s)
+{
+	int err = disk_unlink(s->disk, SPOOL_PATH);
+
+	s->cuts.erased += !err;
+	return err == -ENOENT ? 0 : err;
+}
+
+static int replay_file(struct disk *d, int fd)
+{
+	struct disk_stat st = { 0 };
+	int err = disk_fstat(d, fd, &st);
+	void *mem;
+
+	if (err || !st.size)
+		return err;
+	err = disk_map(d, fd, st.size, &mem);
+	if (err)
+		return err;
+	err = spool_replay(d, mem, st.size, open_spooled);
+	disk_unmap(d, mem, st.size);
+	return err;
+}
+
+int spooling_recover(struct store *s, struct store_open_report *rep)
+{
+	int fd, close_err, err = disk_open(s->disk, SPOOL_PATH, 0, &fd);
+
+	if (store_is_missing(err))
+		return 0;
+	if (!err) {
+		/* After a clean shutdown, the file can only have come with a copy. */
+		err = s->clean_start ? 0 : replay_file(s->disk, fd);
+		close_err = disk_close(s->disk, fd);
+		err = err ?: close_err ?: remove_file(s);
+	}
+	if (err)
+		snprintf(rep->sentence, sizeof(rep->sentence),
+			 "cannot recover the recent records in the file " SPOOL_PATH ": %s",
+			 log_errno_name(err));
+	return err;
+}
+
+void spooling_detach(struct store *s)
+{
+	spool_free(s->disk->spool);
+	s->disk->spool = NULL;
+	if (s->spooling.mem)
+		disk_unmap(s->disk, s->spooling.mem, s->spooling.len);
+	s->spooling.mem = NULL;
+	if (s->spooling.fd >= 0)
+		(void)!disk_close(s->disk, s->spooling.fd);
+	s->spooling.fd = -1;
+}
+
+static void start(struct store *s)
+{
+	const size_t len = s->spooling.len = s->disk->spool_len;
+	struct disk *d = s->disk;
+	uint64_t salt;
+	int err = disk_random(d, &salt, sizeof(salt));
+
+	if (!err)
+		err = disk_open(d, SPOOL_PATH, DISK_CREATE | DISK_EXCL, &s->spooling.fd);
+	/* A store to a page without a block could kill the process. */
+	if (!err)
+		err = disk_allocate(d, s->spooling.fd, 0, len);
+	if (!err)
+		err = disk_truncate(d, s->spooling.fd, len);
+	if (!err)
+		err = disk_map(d, s->spooling.fd, len, &s->spooling.mem);
+	if (!err)
+		d->spool = spool_new(d, s->spooling.mem, len, salt);
+	d->spool_cnt++;
+	if (d->spool)
+		return;
+	/* Appends are merely slower without the file. The next busy period tries again. */
+	(void)!remove_file(s);
+	spooling_detach(s);
+}
+
+int spooling_stop(struct store *s)
+{
+	struct spool *spool = s->disk->spool;
+	int64_t since_ms;
+	int err = 0;
+
+	if (!spool)
+		return 0;
+	for (int fd; !err && (fd = spool_oldest(spool, &since_ms)) >= 0;)
+		err = spool_flush(spool, fd);
+	if (!err)
+		err = remove_file(s);
+	if (!err)
+		spooling_detach(s);
+	s->spooling.append_cnt = 0;
+	return err;
+}
+
+int spooling_forget(struct store *s, const struct plog *p)
+{
+	return p->spool_cnt == s->disk->spool_cnt ? spooling_stop(s) : 0;
+}
+
+static int flush_aged(struct store *s)
+{
+	int err = 0;
+
+	for (unsigned i = 0; !err && i < FLUSHES_MAX; i++) {
+		int64_t since_ms;
+		int fd = spool_oldest(s->disk->spool, &since_ms);
+
+		if (since_ms > s->mono_ms - PERIOD_MS)
+			break;
+		err = spool_flush(s->disk->spool, fd);
+	}
+	return err;
+}
+
+static bool can_start(const struct store *s)
+{
+	return s->disk->spool_len >= SPOOL_LEN_MIN && s->disk->ahead_left >= 4 * s->disk->spool_len;
+}
+
+void spooling_tick(struct store *s)
+{
+	const bool is_busy = s->spooling.append_cnt > s->disk->spool_rate;
+	int err;
+
+	s->disk->mono_ms = s->mono_ms;
+	if (is_busy && !s->disk->spool && can_start(s))
+		start(s);
+	if (is_busy)
+		s->spooling.busy_ms = s->mono_ms;
+	if (is_busy || s->mono_ms - s->spooling.counted_ms >= PERIOD_MS) {
+		s->spooling.counted_ms = s->mono_ms;
+		s->spooling.append_cnt = 0;
+	}
+	if (!s->disk->spool || s->mono_ms < s->spooling.retry_ms)
+		return;
+	err = s->mono_ms - s->spooling.busy_ms >= QUIET_MS ? spooling_stop(s) : flush_aged(s);
+	if (describes_later(err))
+		s->spooling.retry_ms = s->mono_ms + PERIOD_MS;
+	else if (err)
+		store_fail(s, err, "write", "spooled records");
+}
+
+void store_limit_spool(struct store *s, uint64_t bytes)
+{
+	s->disk->spool_len = MIN(s->disk->spool_len, bytes / SPOOL_LEN_MIN * SPOOL_LEN_MIN);
+}
+
+size_t store_spool_bytes(const struct store *s)
+{
+	return s->disk->spool ? s->spooling.len : 0;
+}
+
+int64_t spooling_deadline(const struct store *s)
+{
+	int64_t since_ms, due_ms = s->spooling.busy_ms + QUIET_MS;
+
+	if (!s->disk->spool)
+		return INT64_MAX;
+	if (spool_oldest(s->disk->spool, &since_ms) >= 0)
+		due_ms = MIN(due_ms, since_ms + PERIOD_MS);
+	return MAX(due_ms, s->spooling.retry_ms);
+}
