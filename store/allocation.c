@@ -38,6 +38,9 @@ static void submit(struct store *s, struct segment *seg, uint64_t len)
 				  .call = run,
 				  .buf = req,
 				  .is_urgent = true };
+	/* The truncation would load an evicted last page, which a watch must notice. */
+	if (req->fd >= 0 && !len && seg->data_len)
+		disk_is_warm(s->disk, req->fd, seg->data_len - 1, 1);
 	if (req->fd < 0 || store_submit(s, req, s))
 		return;
 	s->allocation.is_running = true;

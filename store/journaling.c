@@ -8,6 +8,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#define LARGE_BYTES (256U * KIB)
+#define LARGE_BYTES_PER_MS (8U * KIB)
+#define LARGE_BURST_MS 500
+
 /* Writes both copies of a new head, with a random seed. Blocking. */
 static int write_head(struct disk *d, int fd, struct journal_head *h)
 {
@@ -120,10 +124,18 @@ static void put_forget(struct store *s, struct part *part)
 
 enum put_result { PUT_DONE, PUT_LATER, PUT_IN_PLACE };
 
-/* The journal writes data twice. That saves time only while the disk has bandwidth to spare. */
-static uint64_t journaled_max(const struct store *s)
+/* The journal writes data twice. For a large piece, that only lowers the latency, so such pieces
+ * get a small allowance of the disk's bandwidth. */
+static bool takes(struct store *s, uint64_t bytes)
 {
-	return s->syncs < STORE_SYNCS_BACKGROUND ? JOURNAL_FSYNC_MAX : JOURNAL_FSYNC_MAX / 4;
+	const int64_t paid_ms = MAX(s->large_paid_ms, s->mono_ms - LARGE_BURST_MS);
+
+	if (bytes <= LARGE_BYTES)
+		return true;
+	if (bytes > JOURNAL_FSYNC_MAX || paid_ms > s->mono_ms)
+		return false;
+	s->large_paid_ms = paid_ms + (int64_t)(bytes / LARGE_BYTES_PER_MS);
+	return true;
 }
 
 /* Tries to put all that the partition has not stable into the write being made. */
@@ -139,7 +151,7 @@ static enum put_result put_part(struct store *s, struct part *part)
 	if (err)
 		return PUT_IN_PLACE;
 	cnt = plog_stretches(p, &p->synced, st, ARRAY_CNT(st), &bytes, &unsynced_head);
-	if (cnt < 0 || unsynced_head || bytes > journaled_max(s))
+	if (cnt < 0 || unsynced_head || !takes(s, bytes))
 		return PUT_IN_PLACE;
 	need += bytes + (size_t)cnt * journal_entry_len(0);
 	if (need > journal_room(&s->journal, false))

@@ -13,8 +13,8 @@
 static bool is_sync(const struct disk_req *req)
 {
 	return req->owner == STORE_OWNER &&
-	       (req->op == DISK_OP_WRITE || req->op == DISK_OP_FDATASYNC ||
-		req->op == DISK_OP_SYNC_SEGMENT || req->op == DISK_OP_WRITE_SYNC);
+	       (req->op == DISK_OP_WRITE || req->op == DISK_OP_SYNC_SEGMENT ||
+		req->op == DISK_OP_WRITE_SYNC);
 }
 
 /* The store's clock can be old when a request is submitted, so its age counts from this check. */

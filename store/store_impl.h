@@ -247,6 +247,9 @@ struct store {
 	int make_err;
 	uint8_t *scratch; /* JOURNAL_FSYNC_MAX bytes on their way into the journal; owned */
 
+	int64_t large_paid_ms; /* mono: the large pieces in the journal have used their allowance
+				  until then */
+
 	int ckpt_fd;
 	uint64_t ckpt_sequence, incarnation;
 	uint32_t marker_epoch; /* see log/marker.h */

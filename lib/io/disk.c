@@ -5,6 +5,7 @@
 #include "lib/io/machine.h"
 #include "lib/io/mount_id.h"
 #include "lib/io/own.h"
+#include "lib/io/page_cache.h"
 #include "lib/io/pool.h"
 #include "lib/io/reclaim.h"
 #include "lib/io/ring.h"
@@ -26,7 +27,6 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 /* How long a lock that another process holds is asked for, and how often. */
@@ -40,20 +40,18 @@
 #define SPOOL_RATE 400U
 /* This is half of the default journal, whose syncs write the spooled bytes in any case. */
 #define SPOOL_LEN (32U * MIB)
-/* cachestat(2), Linux 6.5; Debian 12's headers do not know it. */
-#define IO_SYS_CACHESTAT 451
 
 struct io_disk {
 	struct disk d;
 	int dir_fd, event_fd;
 	rlim_t fd_max; /* descriptors of files are below */
 	bool refuse_direct;
-	bool no_nowait;	   /* RWF_NOWAIT is not supported here */
-	bool no_cachestat; /* nor this */
+	bool no_nowait; /* RWF_NOWAIT is not supported here */
 	enum own_fs fs;
 	struct ring *ring; /* NULL: refused */
 	struct pools pools;
 	struct reclaimer reclaimer;
+	struct page_watches watches;
 };
 
 static struct io_disk *io_disk_of(struct disk *d)
@@ -124,27 +122,26 @@ static int io_open(struct disk *d, const char *path, unsigned flags, int *ret_fd
 
 static int io_close(struct disk *d, int fd)
 {
+	page_watch_end(&io_disk_of(d)->watches, fd);
 	return reclaim_close(&io_disk_of(d)->reclaimer, fd);
 }
 
-static ssize_t io_read_nowait(struct io_disk *io, int fd, void *buf, size_t len, uint64_t pos)
+static bool io_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
 {
-	struct iovec iov = { .iov_base = buf, .iov_len = len };
-	ssize_t n = preadv2(fd, &iov, 1, (off_t)pos, RWF_NOWAIT);
+	const bool is_warm = page_cache_has(fd, pos, len);
 
-	if (n >= 0)
-		return n;
-	if (errno == EOPNOTSUPP || errno == ENOSYS) {
-		io->no_nowait = true;
-		n = pread(fd, buf, len, (off_t)pos);
-		return n < 0 ? -errno : n;
-	}
-	if (errno == EAGAIN) {
-		io->d.cold.fd = fd;
-		io->d.cold.pos = pos;
-		io->d.cold.len = len;
-	}
-	return -errno;
+	if (!is_warm)
+		page_watch_end(&io_disk_of(d)->watches, fd);
+	return is_warm;
+}
+
+/* XFS refuses RWF_NOWAIT while the I/O thread appends to the file, which takes only a moment. */
+static bool io_is_false_miss(const struct disk *d, int fd, uint64_t pos, size_t len)
+{
+	struct stat st;
+
+	return d->behind && !fstat(fd, &st) &&
+	       page_cache_has(fd, pos, MIN(len, MAX((uint64_t)st.st_size, pos) - pos));
 }
 
 static ssize_t io_read(struct disk *d, int fd, void *buf, size_t len, uint64_t pos)
@@ -152,16 +149,42 @@ static ssize_t io_read(struct disk *d, int fd, void *buf, size_t len, uint64_t p
 	struct io_disk *io = io_disk_of(d);
 	ssize_t n;
 
-	if (d->nowait && !io->no_nowait)
-		return io_read_nowait(io, fd, buf, len, pos);
+	/* RWF_NOWAIT does not reveal every miss, because a fast device can serve it in time. */
+	if (page_watch_exists(&io->watches, fd))
+		io_is_warm(d, fd, pos, len);
+	if (d->nowait && !io->no_nowait) {
+		n = preadv2(fd, &(struct iovec){ buf, len }, 1, (off_t)pos, RWF_NOWAIT);
+		if (n >= 0)
+			return n;
+		n = -errno;
+		io->no_nowait = n == -EOPNOTSUPP || n == -ENOSYS;
+		if (n != -EAGAIN && !io->no_nowait)
+			return n;
+		if (n == -EAGAIN && !io_is_false_miss(d, fd, pos, len)) {
+			d->cold.fd = fd;
+			d->cold.pos = pos;
+			d->cold.len = len;
+			return n;
+		}
+	}
 	n = pread(fd, buf, len, (off_t)pos);
 	return n < 0 ? -errno : n;
 }
 
+/* A change that starts inside a page loads the rest of that page. */
+static void io_check_last_page(struct disk *d, int fd, uint64_t pos)
+{
+	if (pos && page_watch_exists(&io_disk_of(d)->watches, fd))
+		io_is_warm(d, fd, pos - 1, 1);
+}
+
 static ssize_t io_writev(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64_t pos)
 {
-	ssize_t n = cnt == 1 ? pwrite(fd, iov->iov_base, iov->iov_len, (off_t)pos)
-			     : pwritev(fd, iov, cnt, (off_t)pos);
+	ssize_t n;
+
+	io_check_last_page(d, fd, pos);
+	n = cnt == 1 ? pwrite(fd, iov->iov_base, iov->iov_len, (off_t)pos)
+		     : pwritev(fd, iov, cnt, (off_t)pos);
 
 	return n < 0 ? -errno : n;
 }
@@ -170,6 +193,7 @@ static int io_truncate(struct disk *d, int fd, uint64_t len)
 {
 	int err;
 
+	io_check_last_page(d, fd, len);
 	do
 		err = io_result(ftruncate(fd, (off_t)len));
 	while (err == -EINTR);
@@ -524,9 +548,6 @@ static void io_work(void *ctx, struct disk_req *req)
 	case DISK_OP_WRITE:
 		req->res = io_do_write(req);
 		break;
-	case DISK_OP_FDATASYNC:
-		req->res = io_fdatasync(req->fd);
-		break;
 	case DISK_OP_SYNC_SEGMENT:
 		req->res = io_do_sync_segment(io, req);
 		break;
@@ -552,6 +573,8 @@ static int io_submit(struct disk *d, struct disk_req *req)
 {
 	struct io_disk *io = io_disk_of(d);
 
+	if (req->op == DISK_OP_READ)
+		page_watch_end(&io->watches, req->fd);
 	if (io->ring && (req->op == DISK_OP_READ || req->op == DISK_OP_WRITE))
 		return ring_submit(io->ring, req);
 	return pools_submit(&io->pools, req);
@@ -566,64 +589,15 @@ static struct disk_req *io_reap(struct disk *d)
 	return req ? req : pools_reap(&io->pools);
 }
 
-struct io_cachestat_range {
-	uint64_t off, len;
-};
-struct io_cachestat {
-	uint64_t nr_cache, nr_dirty, nr_writeback, nr_evicted, nr_recently_evicted;
-};
-
-static bool io_probe(int fd, uint64_t pos)
+/* A watch would not see the writes of an I/O thread. */
+static bool io_watch(struct disk *d, int fd)
 {
-	char byte;
-	struct iovec iov = { .iov_base = &byte, .iov_len = 1 };
-	ssize_t n = preadv2(fd, &iov, 1, (off_t)pos, RWF_NOWAIT);
-
-	return n >= 0 || errno != EAGAIN;
+	return !d->behind && page_watch_begin(&io_disk_of(d)->watches, fd);
 }
 
-/* Slower than cachestat(), which can skip cached pages when it yields inside a large folio. */
-static bool io_has_pages(int fd, const struct io_cachestat_range *range, uint64_t page)
+static bool io_is_watched(struct disk *d, int fd)
 {
-	char *map = mmap(NULL, range->len, PROT_NONE, MAP_PRIVATE, fd, (off_t)range->off);
-	unsigned char states[256];
-	bool ret = true;
-
-	if (map == MAP_FAILED)
-		return false;
-	for (uint64_t pos = 0; ret && pos < range->len; pos += sizeof(states) * page) {
-		uint64_t len = MIN(range->len - pos, sizeof(states) * page);
-
-		ret = !mincore(map + pos, len, states);
-		for (uint64_t i = 0; ret && i < len / page; i++)
-			ret = states[i] & 1;
-	}
-	munmap(map, range->len);
-	return ret;
-}
-
-static bool io_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
-{
-	struct io_disk *io = io_disk_of(d);
-	const uint64_t page = (uint64_t)getpagesize();
-	uint64_t first = pos / page, last = (pos + len - 1) / page;
-	struct io_cachestat_range range = { first * page, (last - first + 1) * page };
-	struct io_cachestat st;
-
-	if (!len)
-		return true;
-	if (!io->no_cachestat) {
-		/* It counts pages that are only being read in; the last of them comes last. */
-		/* On overlayfs it counts none, because the pages belong to the upper file. */
-		if (!syscall(IO_SYS_CACHESTAT, fd, &range, &st, 0))
-			return (st.nr_cache >= last - first + 1 ||
-				io_has_pages(fd, &range, page)) &&
-			       io_probe(fd, pos + len - 1);
-		io->no_cachestat = true;
-	}
-	/* Callers skip verification of warm bytes, so the pages in between must be checked too. */
-	return io_probe(fd, pos) && io_probe(fd, pos + len - 1) &&
-	       (last - first < 2 || io_has_pages(fd, &range, page));
+	return page_watch_holds(&io_disk_of(d)->watches, fd);
 }
 
 static int io_os_fd(struct disk *d, int fd)
@@ -664,6 +638,8 @@ static const struct disk_ops IO_DISK_OPS = {
 	.submit = io_submit,
 	.reap = io_reap,
 	.is_warm = io_is_warm,
+	.watch = io_watch,
+	.is_watched = io_is_watched,
 	.os_fd = io_os_fd,
 	.own = io_own,
 	.drop = io_drop,
@@ -754,6 +730,7 @@ void io_disk_free(struct disk *d)
 		return;
 	io = io_disk_of(d);
 	io_disk_stop(d);
+	page_watches_fini(&io->watches);
 	if (io->event_fd >= 0)
 		close(io->event_fd);
 	if (io->dir_fd >= 0)

@@ -453,6 +453,16 @@ bool disk_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
 	return d->ops->is_warm(d, fd, pos, len);
 }
 
+bool disk_watch(struct disk *d, int fd)
+{
+	return d->ops->watch && d->ops->watch(d, fd);
+}
+
+bool disk_is_watched(struct disk *d, int fd)
+{
+	return d->ops->is_watched(d, fd);
+}
+
 int disk_os_fd(struct disk *d, int fd)
 {
 	return d->ops->os_fd(d, fd);

@@ -45,8 +45,6 @@ enum disk_op {
 	/* A durable write (descriptor opened with DISK_DIRECT). res: bytes, all of len or an error.
 	 */
 	DISK_OP_WRITE,
-	/* fdatasync(fd). */
-	DISK_OP_FDATASYNC,
 	/* A segment in place: sync_file_range(fd, WRITE), fdatasync(fd2), fdatasync(fd), where fd
 	 * is .data and fd2 is .meta; then, where dir is not NULL, fsync of that directory; and
 	 * where dir2 is not NULL of that one too. .data is probably clean before pos. */
@@ -128,6 +126,8 @@ struct disk_ops {
 	int (*submit)(struct disk *d, struct disk_req *req);
 	struct disk_req *(*reap)(struct disk *d);
 	bool (*is_warm)(struct disk *d, int fd, uint64_t pos, size_t len);
+	bool (*watch)(struct disk *d, int fd); /* may be NULL */
+	bool (*is_watched)(struct disk *d, int fd);
 	int (*os_fd)(struct disk *d, int fd);
 	bool (*own)(struct disk *d, int fd, uint64_t pos); /* may be NULL: it always is */
 	int (*drop)(struct disk *d, int fd);		   /* may be NULL: nothing is cached */
@@ -282,6 +282,13 @@ void disk_put_back(struct disk *d, struct disk_req *req);
 void disk_wait(struct disk *d);
 /* Whether these bytes are in the page cache, so that a splice of them would not wait. May guess. */
 bool disk_is_warm(struct disk *d, int fd, uint64_t pos, size_t len);
+#define DISK_WATCH_LEN 4096U
+/* Begins to watch whether a file's pages are loaded from the device. The file must be shorter than
+ * DISK_WATCH_LEN. Returns false if it cannot. */
+bool disk_watch(struct disk *d, int fd);
+/* After a successful disk_watch(): whether the bytes that were written since then are proven to be
+ * unchanged wherever they are cached. A DISK_OP_CALL must not read through such a descriptor. */
+bool disk_is_watched(struct disk *d, int fd);
 /* Whether any of the file's bytes before `end` are spooled, so that only disk_read() gets them. */
 bool disk_is_spooled(const struct disk *d, int fd, uint64_t end);
 /* Writes the file's spooled bytes, for a reader with a descriptor of its own. Accepts -1. */

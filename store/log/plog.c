@@ -556,6 +556,7 @@ static int append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
 {
 	struct segment *seg = plog_active(p);
 	/* No reply of the mount acknowledges such a batch. */
+	const bool is_watched = segment_watch(seg, h);
 	int r = segment_write(seg, desc, iov, iov_cnt, h->attr & BATCH_COMPRESSED);
 
 	if (r)
@@ -565,6 +566,8 @@ static int append_batch(struct plog *p, int64_t now_ms, struct batch_head *h,
 		.timestamp_ms = h->base_ts_ms,
 		.pos = p->end_pos,
 	};
+	if (is_watched)
+		segment_set_sendable(seg, h, iov->iov_base);
 	segment_add_batch(seg, h);
 	advance(p, now_ms, h->cnt, h->plain_len, h->max_ts_ms);
 	segment_keys_append(seg, h, desc->data, iov->iov_base);

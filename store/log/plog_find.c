@@ -411,6 +411,7 @@ bool plog_find_range(struct plog *p, struct stored_run *run, struct stored_range
 		return false;
 	/* An earlier copy does not prove that the file is intact. */
 	buf_reset(&p->cache->stored.bytes);
+	segment_check_watch(f.seg);
 	plan_range(&f, run, ret);
 	if (!ret->len || segment_fd(f.seg, SEGMENT_DATA) < 0)
 		return false;

@@ -91,6 +91,7 @@ struct segment {
 	uint64_t *verified;  /* one bit a closed granule; owned */
 	uint32_t verified_cap;
 	struct buf sendable; /* segment_sent.c */
+	bool is_watched;     /* likewise */
 	/* In the last granule: checked up to this description and this position (relative to
 	 * base_pos); counts where it lies behind the granule's begin. */
 	uint64_t tail_meta, tail_plain;
@@ -214,9 +215,13 @@ static inline bool segment_is_verified(const struct segment *seg, uint32_t granu
 }
 /* -ENOMEM. */
 MUST_CHECK int segment_set_verified(struct segment *seg, uint32_t granule);
-/* Whether this is a bare batch that was read and verified. */
+/* Whether this is a bare batch whose cached bytes are known to be intact. */
 bool segment_is_sendable(const struct segment *seg, const struct batch_head *h);
 /* Call with the bytes of such a batch. Other batches are ignored. */
 void segment_set_sendable(struct segment *seg, const struct batch_head *h, const void *bytes);
+/* Call before a batch is written. Returns whether it will need no verification. */
+bool segment_watch(struct segment *seg, const struct batch_head *h);
+/* Call before relying on segment_is_sendable(). */
+void segment_check_watch(struct segment *seg);
 
 #endif

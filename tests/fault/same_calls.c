@@ -257,7 +257,7 @@ static int t_random(struct disk *d, void *buf, size_t len)
 
 static int t_submit(struct disk *d, struct disk_req *req)
 {
-	static const char *const OPS[] = { "READ",	 "WRITE",     "FDATASYNC", "SYNC_SEGMENT",
+	static const char *const OPS[] = { "READ",	 "WRITE",     "SYNC_SEGMENT",
 					   "WRITE_SYNC", "WRITE_OUT", "CALL" };
 	struct tracer *t = tr(d);
 	int err = t->under->ops->submit(t->under, req);

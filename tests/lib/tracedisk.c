@@ -157,9 +157,6 @@ static int t_submit(struct disk *d, struct disk_req *req)
 	case DISK_OP_WRITE_SYNC:
 		note(name(req->fd), err, "WRITE_SYNC %llu %llu", num(req->pos), num(req->len));
 		break;
-	case DISK_OP_FDATASYNC:
-		note(name(req->fd), err, "FDATASYNC");
-		break;
 	case DISK_OP_SYNC_SEGMENT:
 		note(name(req->fd), err, "SYNC_SEGMENT %s %s %s", name(req->fd2),
 		     req->dir ? req->dir : "-", req->dir2 ? req->dir2 : "-");

@@ -122,6 +122,25 @@ def check_corruption(name, restarts):
         assert Fetcher(via).fetch({(raw, 0): 100})[raw, 0].error
 
 
+def check_read_once():
+    """The first consumer costs no extra read, unless another program has opened the file."""
+    def bytes_read(name):
+        def total():
+            with open(f"/proc/{broker.pid}/io", encoding="ascii") as f:
+                return int(f.readline().split()[1])
+
+        before = total()
+        assert sent_from_file(lambda: consumed(via, name, 0)) > MIB // 2
+        return total() - before
+
+    via, big = lent(kafka.port), batch([os.urandom(100000)] * 9)
+    for name in "untouched", "opened":
+        make_topic(name)
+        assert_eq(0, via.produce(name.encode(), big))
+    on_disk(DATA, "opened")
+    assert bytes_read("untouched") + len(big) // 2 < bytes_read("opened")
+
+
 def check_cluster():
     """Followers store the same bytes, and a new leader sends them from its file."""
     with Cluster() as cluster:
@@ -150,6 +169,7 @@ with (Broker("--set", "log.cleaner.backoff.ms=20", "--set", "trash.retention.ms=
       Kafka(direct=True) as kafka):
     check_forms()
     check_append_time()
+    check_read_once()
     check_queued_response("deleted", delete)
     numbers = itertools.count()
     wait_until(lambda: check_queued_response(f"reloaded{next(numbers)}", reload), 30,

@@ -633,9 +633,6 @@ static int64_t perform_op(struct simdisk *d, struct disk_req *q)
 			return -ENOSPC;
 		sim_put_bytes(d, s->file, q->buf, q->len, q->pos, true);
 		return (int64_t)q->len;
-	case DISK_OP_FDATASYNC:
-		sim_file_sync(s->file);
-		return 0;
 	case DISK_OP_SYNC_SEGMENT:
 		sim_file_sync(sim_fd_get(d, q->fd2)->file);
 		sim_file_sync(s->file);

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <poll.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,6 +13,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -188,9 +190,6 @@ static void test_requests(void **state)
 	assert_int_equal(req.res, 7);
 	assert_int_equal(disk_read_full(f->d, fd, got, 7, 2), 0);
 	assert_memory_equal(got, text, 7);
-	req = (struct disk_req){ .op = DISK_OP_FDATASYNC, .fd = fd };
-	finish(f, &req);
-	assert_int_equal(req.res, 0);
 	req = (struct disk_req){
 		.op = DISK_OP_SYNC_SEGMENT, .fd = fd, .fd2 = fd2, .dir = ".", .dir2 = "."
 	};
@@ -437,12 +436,62 @@ static void test_a_descriptor_stays_open_for_its_requests(void **state)
 	assert_int_equal(fcntl(fd, F_GETFD), -1);
 
 	/* A stop drops the results, and closes the descriptor too. */
-	reqs[0] = (struct disk_req){ .op = DISK_OP_FDATASYNC, .fd = other };
+	reqs[0] = (struct disk_req){ .op = DISK_OP_SYNC_SEGMENT, .fd = other, .fd2 = other };
 	assert_int_equal(disk_submit(f->d, &reqs[0]), 0);
 	assert_int_equal(disk_close(f->d, other), 0);
 	assert_true(fcntl(other, F_GETFD) >= 0);
 	io_disk_stop(f->d);
 	assert_int_equal(fcntl(other, F_GETFD), -1);
+}
+
+enum disturbance { NONE, OPENED, OPEN_BEFORE, READ, APPENDED, TRUNCATED, PREFETCHED };
+
+/* Returns whether the watch holds afterward. */
+static bool watch_survives(struct fixture *f, enum disturbance what)
+{
+	static char bytes[10000];
+	int fd, other = -1;
+	bool holds;
+
+	assert_int_equal(disk_open(f->d, "watched", DISK_CREATE | DISK_EXCL, &fd), 0);
+	if (what == OPEN_BEFORE)
+		assert_int_equal(disk_open(f->d, "watched", DISK_RDONLY, &other), 0);
+	holds = disk_watch(f->d, fd);
+	assert_int_equal(disk_write(f->d, fd, bytes, sizeof(bytes), 0), 0);
+	assert_int_equal(disk_fsync(f->d, fd), 0);
+	if (what >= READ)
+		assert_int_equal(disk_drop(f->d, fd), 0);
+	if (what == OPENED)
+		assert_int_equal(disk_open(f->d, "watched", DISK_RDONLY, &other), 0);
+	if (what == NONE || what == READ)
+		assert_int_equal(disk_read_full(f->d, fd, bytes, sizeof(bytes), 0), 0);
+	if (what == NONE || what == APPENDED)
+		assert_int_equal(disk_write(f->d, fd, "x", 1, sizeof(bytes)), 0);
+	if (what == TRUNCATED)
+		assert_int_equal(disk_truncate(f->d, fd, sizeof(bytes) - 1), 0);
+	if (what == PREFETCHED)
+		finish(f, &(struct disk_req){ .op = DISK_OP_READ, .fd = fd, .len = 1 });
+	holds = holds && disk_is_watched(f->d, fd);
+	assert_int_equal(other < 0 ? 0 : disk_close(f->d, other), 0);
+	assert_int_equal(disk_close(f->d, fd), 0);
+	assert_int_equal(disk_unlink(f->d, "watched"), 0);
+	return holds;
+}
+
+static void test_a_watch_ends_when_pages_may_be_loaded(void **state)
+{
+	struct fixture *f = *state;
+	struct statfs fs;
+
+	/* tmpfs evicts nothing, and a kernel may lack leases or inotify. */
+	assert_int_equal(statfs(f->dir, &fs), 0);
+	if (fs.f_type == TMPFS_MAGIC || access("/proc/sys/fs/leases-enable", F_OK) ||
+	    access("/proc/sys/fs/inotify", F_OK))
+		skip();
+	for (enum disturbance what = OPENED; what <= PREFETCHED; what++) {
+		assert_true(watch_survives(f, NONE));
+		assert_false(watch_survives(f, what));
+	}
 }
 
 #define BOTH(test)                                                                                 \
@@ -462,6 +511,7 @@ int main(void)
 		BOTH(test_many_requests_come_back_once_each),
 		BOTH(test_cold_bytes_are_told),
 		BOTH(test_bytes_that_are_on_their_way_are_not_warm),
+		BOTH(test_a_watch_ends_when_pages_may_be_loaded),
 		BOTH(test_boot_id_stays),
 		BOTH(test_directories_are_synced_without_a_descriptor),
 		cmocka_unit_test(test_a_file_beyond_the_limit_is_not_made),

@@ -232,7 +232,7 @@ static void test_open_unlinked(void **state)
 static void test_rest(void **state)
 {
 	struct env *e = *state;
-	struct disk_req req = { .op = DISK_OP_FDATASYNC };
+	struct disk_req req = { .op = DISK_OP_SYNC_SEGMENT };
 	int fd = open_file(e->disk, "small", 0);
 	void *mem;
 
