@@ -149,7 +149,7 @@ bench: $(NATS_SERVER)
 bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|row,...]
 	@packaging/tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
-		$(B)/tests/bench/fill $(B)/tests/bench/metadata
+		$(B)/tests/bench/fill $(B)/tests/bench/metadata $(B)/tests/mount/hosts/drive
 	@go list -C tests/bench/kafka_client -m >/dev/null 2>&1 || \
 		$(MAKE) --no-print-directory -s $(GO)
 	@B='$(B)' PATH="$(CURDIR)/build/go/bin:$$PATH" tests/bench/run

@@ -163,6 +163,7 @@ func (l leader) follow(isOver func() bool, onRecords func(count int64)) {
 type lightLoad struct {
 	partitions, producers, consumers int
 	batchRecords, perRequest, window int
+	readsBacklog                     bool // afterward, one consumer on each leader reads all records
 }
 
 // run measures until every consumer has all acknowledged records.
@@ -199,10 +200,38 @@ func (load lightLoad) run(name string) {
 	})
 	isMeasured.Store(true)
 	consumers.Wait()
+	if load.readsBacklog {
+		readBacklog(name+"_backlog", leaders, batches.Load()*int64(load.batchRecords))
+	}
+}
+
+func readBacklog(name string, leaders []leader, count int64) {
+	measure(name, func(func() bool) int {
+		var consumers sync.WaitGroup
+		var consumed atomic.Int64
+		for _, leader := range leaders {
+			consumers.Go(func() {
+				leader.follow(func() bool { return consumed.Load() >= count },
+					func(count int64) { consumed.Add(count) })
+			})
+		}
+		consumers.Wait()
+		return int(count)
+	})
+}
+
+// lightBatches has batches of 16 KB, which is the Java client's default.
+func lightBatches(partitions int) lightLoad {
+	return lightLoad{partitions: partitions, producers: 1, batchRecords: 16,
+		perRequest: batchesPerRequest, window: inFlight, readsBacklog: true}
 }
 
 var (
 	lightProduce = lightLoad{partitions: 16, producers: 1, batchRecords: lightBatchRecords,
+		perRequest: batchesPerRequest, window: inFlight}
+	lightKeyed = lightLoad{partitions: 100, producers: 1, batchRecords: 2, perRequest: 50, window: inFlight}
+	lightBulk  = lightLoad{partitions: 16, producers: 1, batchRecords: 500, perRequest: 2, window: inFlight}
+	lightTail  = lightLoad{partitions: 16, producers: 1, consumers: 4, batchRecords: 16,
 		perRequest: batchesPerRequest, window: inFlight}
 	lightSingle = lightLoad{partitions: 4, producers: 16, batchRecords: 1, perRequest: 1, window: 1}
 	lightFanOut = lightLoad{partitions: 12, producers: 2, consumers: 3, batchRecords: lightBatchRecords,

@@ -35,6 +35,7 @@ var (
 	mount      = flag.String("mount", "", "run the workloads of queue.go on this mount")
 	beanstalkd = flag.String("beanstalkd", "", "run them on the beanstalkd at this address")
 	setting    = flag.String("setting", "", "NAME=VALUE for the topics that the workloads create")
+	writeback  = flag.Bool("writeback", false, "also measure the kernel's work to write the records")
 	ctx        = context.Background()
 	results    = map[string]float64{}
 )
@@ -245,6 +246,12 @@ func main() {
 		{"light_produce", lightProduce.run},
 		{"light_single", lightSingle.run},
 		{"light_fan_out", lightFanOut.run},
+		{"batches16", lightBatches(16).run},
+		{"batches100", lightBatches(100).run},
+		{"keyed", lightKeyed.run},
+		{"tail", lightTail.run},
+		{"bulk", lightBulk.run},
+		{"java", java},
 		{"day", day},
 		{"rolling", rolling},
 		{"ready", ready},

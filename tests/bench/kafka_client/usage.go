@@ -56,6 +56,31 @@ func serverCPU() (all, compiler float64) {
 	return all, compiler
 }
 
+// kernelCPU returns the CPU time of each kernel thread in nanoseconds, once all files are synced.
+func kernelCPU() map[string]float64 {
+	syscall.Sync()
+	children, err := os.ReadFile("/proc/2/task/2/children")
+	must(err)
+	times := map[string]float64{}
+	for _, pid := range strings.Fields(string(children)) {
+		times[pid], _ = readNumberAfter("/proc/"+pid+"/schedstat", "")
+	}
+	return times
+}
+
+// measureWriteback returns a function that adds the kernel's CPU time since now to the results, and
+// stores the bytes written to disks. Both are per record, and for the whole machine.
+func measureWriteback(name string) func(count float64) {
+	before, written := kernelCPU(), numberAfter("/proc/vmstat", "pgpgout")
+	return func(count float64) {
+		results[name+"_total_cpu"] = results[name+"_warm_cpu"]
+		for pid, after := range kernelCPU() {
+			results[name+"_total_cpu"] += max(after-before[pid], 0) / count
+		}
+		results[name+"_disk"] = (numberAfter("/proc/vmstat", "pgpgout") - written) * 1024 / count
+	}
+}
+
 // stolenSeconds returns the CPU time that the host has withheld from this virtual machine.
 func stolenSeconds() float64 {
 	text, err := os.ReadFile("/proc/stat")
@@ -72,9 +97,14 @@ func loopbackBytes() float64 {
 // measure runs work, which returns a count of records. It stores the rate, the CPU time per record
 // of the server and of the client, and the bytes on the network.
 func measure(name string, work func(isOver func() bool) int) {
+	var count float64
+	if *writeback {
+		finish := measureWriteback(name)
+		defer func() { finish(count) }()
+	}
 	server, compiler := serverCPU()
 	network, client, start := loopbackBytes(), processCPU(0), time.Now()
-	count := float64(work(func() bool { return time.Since(start).Seconds() >= *seconds }))
+	count = float64(work(func() bool { return time.Since(start).Seconds() >= *seconds }))
 	results[name] = count / time.Since(start).Seconds()
 	results[name+"_client_cpu"] = (processCPU(0) - client) / count
 	results[name+"_network"] = loopbackBytes() - network

@@ -1,6 +1,6 @@
 /*
  * A drive with a volatile write cache, served as one file that a loop device can use.
- * Usage: drive MEBIBYTES SEED FILE      (FILE must exist, and is mounted over)
+ * Usage: drive MEBIBYTES SEED FILE [FLUSH_US]     (FILE must exist, and is mounted over)
  *
  * SIGUSR1 cuts the power: each block written since the last flush is kept or lost, and all later
  * requests fail. SIGUSR2 restores the power. SIGTSTP stalls all I/O until SIGCONT.
@@ -17,12 +17,12 @@
 
 #define BLOCK 4096
 /* A slow flush widens the window in which an early acknowledgment would be exposed. */
-#define FLUSH_US 4000
+#define DEFAULT_FLUSH_US 4000
 #define STALL_POLL_US 20000
 
 static char *current, *flushed, *is_dirty;
 static size_t size, *dirty, dirty_cnt;
-static unsigned seed;
+static unsigned seed, flush_us;
 static atomic_int is_off, was_cut, is_stalled;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
@@ -102,7 +102,7 @@ static int do_write(const char *path, const char *buf, size_t len, off_t at,
 
 static int do_fsync(const char *path, int datasync, struct fuse_file_info *fi)
 {
-	usleep(FLUSH_US);
+	usleep(flush_us);
 	if (begin())
 		return -EIO;
 	settle(100);
@@ -122,8 +122,9 @@ int main(int argc, char **argv)
 	};
 	struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
 
-	if (argc != 4)
+	if (argc != 4 && argc != 5)
 		return 2;
+	flush_us = argc == 5 ? (unsigned)strtoul(argv[4], NULL, 10) : DEFAULT_FLUSH_US;
 	size = strtoul(argv[1], NULL, 10) << 20;
 	seed = (unsigned)strtoul(argv[2], NULL, 10);
 	current = zeroed(size);
