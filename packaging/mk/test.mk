@@ -48,6 +48,11 @@ $(NATS_SERVER): | setup-test
 	@cd build/nats && apt-get -qq -o APT::Sandbox::User=root download nats-server
 	@dpkg-deb -x build/nats/nats-server_*.deb build/nats
 
+DURABLE_STREAMS := build/durable-streams/bin/durable-streams-server
+$(DURABLE_STREAMS):
+	@cargo install -q --locked --root build/durable-streams --version 0.1.5 durable-streams || \
+		echo "without cargo, the rows that compare with Durable Streams have no reference"
+
 UUTILS := build/uutils/bin/coreutils
 $(UUTILS): tests/lib/shell_tools.txt | setup-test
 	@packaging/tools/uutils build/uutils
@@ -145,7 +150,7 @@ screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 
 .PHONY: bench
 bench: $(DUCKDB) $(BEANSTALKD) build/kafka-java/installed build/kafka-connect/installed
-bench: $(NATS_SERVER)
+bench: $(NATS_SERVER) $(DURABLE_STREAMS)
 bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|row,...]
 	@packaging/tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \

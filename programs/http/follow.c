@@ -1,26 +1,17 @@
-#include "programs/http/follow.h"
+/* Finds the position at which an event stream starts or resumes, and opens its files. */
+#include "programs/http/follow_impl.h"
 
 #include "lib/base/clock.h"
 #include "lib/base/duration.h"
 #include "lib/base/hash.h"
 #include "programs/http/calls.h"
-#include "programs/http/event_id.h"
-#include "programs/http/feed.h"
 #include "programs/http/filter/filter.h"
 #include "programs/http/key.h"
-#include "programs/http/message.h"
-#include "programs/http/offsets.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Interval of the keep-alive comments that show clients and proxies that the connection is
- * alive. */
-#define KEEPALIVE_MS 15000
-/* Interval of the progress events during a scan. */
-#define PROGRESS_MS 200
 /* The most offsets in the first ID. Every event repeats them, and the ID must fit into a request
  * header, which proxies often limit to 8 KiB. */
 #define START_OFFSETS_MAX 256U
@@ -28,29 +19,6 @@
 #define LOOKUP_BYTES 4096U
 /* Makes a client reconnect after one second. */
 #define RETRY_LINE "retry: 1000\n"
-/* The first ID of a stream that cannot be resumed before its first record. */
-#define UNKNOWN_ID "unknown"
-
-struct stream {
-	const struct http *http;
-	int client_fd;
-	bool is_decoded;
-	bool has_ended;
-	bool is_id_due;		    /* send the ID before waiting for records */
-	char to[80];		    /* "..END" for a range, otherwise empty */
-	struct filter *filter;	    /* owned; NULL: none */
-	uint64_t scanned, reported; /* records read, in total and at the last progress event */
-	int64_t reported_ms;
-	struct feed *feeds; /* owned */
-	unsigned cnt, turn;
-	struct event_id id; /* its checksum covers the starts of the partitions that it omits */
-	/* With CHECK_EXACT, the offsets that the time in `base` stands for. Otherwise the oldest
-	 * retained offsets, which show on resume whether records were deleted. */
-	struct offsets starts;
-	uint64_t position_hash; /* with CHECK_REPEAT, a hash of the request's position */
-	struct buf out;		/* output waiting to be sent */
-	size_t sent;
-};
 
 static struct stream *stream_new(struct request *q, const struct follow_query *query)
 {
@@ -63,7 +31,10 @@ static struct stream *stream_new(struct request *q, const struct follow_query *q
 		refuse(&q->refusal, ENOMEM, "not enough memory for an event stream");
 		return NULL;
 	}
-	s->http = q->http;
+	subscriber_init(&s->subscriber, stream_deliver);
+	s->q = q;
+	s->can_send_directly = request_is_plain_chunked(q);
+	s->may_share = !q->key && !*query->to;
 	s->client_fd = request_socket(q);
 	s->id.is_all = query->is_all;
 	s->is_decoded = q->is_decoded;
@@ -83,56 +54,33 @@ void follow_free(struct stream *s)
 {
 	if (!s)
 		return;
-	for (unsigned i = 0; i < s->cnt; i++)
-		feed_close(&s->feeds[i]);
+	subscriber_fini(&s->subscriber);
+	stream_close_files(s);
+	offsets_fini(&s->tail.next);
 	free(s->feeds);
 	filter_free(s->filter);
 	offsets_fini(&s->id.next);
 	offsets_fini(&s->starts);
 	buf_fini(&s->out);
+	buf_fini(&s->torn_chunk);
+	buf_fini(&s->sending);
 	free(s);
 }
 
 /* ---- Start position ---- */
-
-/* A partition's term of the checksum. It is 0 for offset 0, so partitions can be added. */
-static uint64_t hash_start(const struct stream *s, uint32_t partition)
-{
-	int64_t start = offsets_get(&s->starts, partition);
-	uint64_t bytes = htole64((uint64_t)start);
-
-	if (start <= 0 || offsets_get(&s->id.next, partition) >= 0)
-		return 0;
-	return hash_xxh3_seed(&bytes, sizeof(bytes), partition) >> (64 - EVENT_CHECKSUM_BITS);
-}
 
 static uint64_t hash_starts(const struct stream *s)
 {
 	uint64_t checksum = 0;
 
 	for (uint32_t i = 0; i < s->starts.cnt; i++)
-		checksum ^= hash_start(s, i);
+		checksum ^= stream_hash_start(s, i);
 	return checksum;
 }
 
 static uint64_t hash_position(const struct follow_query *query)
 {
 	return hash_xxh3(query->from, strlen(query->from)) >> (64 - EVENT_CHECKSUM_BITS);
-}
-
-static void put_id(struct stream *s)
-{
-	struct event_id id = s->id;
-
-	if (id.check == CHECK_REPEAT)
-		id.checksum ^= s->position_hash;
-	s->is_id_due = false;
-	buf_put_str(&s->out, "id: ");
-	if (event_id_is_known(&id))
-		event_id_encode(&id, &s->out);
-	else
-		buf_put_str(&s->out, UNKNOWN_ID);
-	buf_put_u8(&s->out, '\n');
 }
 
 static bool refuse_resume(struct request *q)
@@ -154,13 +102,11 @@ static bool read_log_starts(struct request *q, struct stream *s, uint32_t partit
 	bool good =
 		offsets_read(&s->starts, &q->http->mount, q->name, "start", OFFSETS_NONE, &ignored);
 
-	s->id.checksum = s->id.is_all ? hash_starts(s) : hash_start(s, partition);
+	s->id.checksum = s->id.is_all ? hash_starts(s) : stream_hash_start(s, partition);
 	if (!s->id.is_all || !s->id.checksum)
 		offsets_fini(&s->starts);
 	return good;
 }
-
-static void put_error(struct stream *s, const struct refusal *r);
 
 /* The mount reports deleted records only to a reader at an offset. This covers the partitions that
  * resume at "earliest" or a time. Call it after opening the feeds, so that no deletion is missed.
@@ -175,7 +121,7 @@ static void report_deletions(struct request *q, struct stream *s, uint32_t parti
 	refuse(&r, ESTALE,
 	       "unread records may have been deleted from a partition that has had no event; the "
 	       "stream continues with the retained records");
-	put_error(s, &r);
+	stream_put_error(s, &r);
 	s->is_id_due = true;
 }
 
@@ -304,6 +250,11 @@ static bool start_at_offsets(struct request *q, struct stream *s)
 	return good;
 }
 
+bool stream_reopen(struct stream *s)
+{
+	return start_at_offsets(s->q, s) && topic_is_instance(s->q, s->id.instance);
+}
+
 static bool start_at_id(struct request *q, const struct follow_query *query, struct stream *s,
 			const char *id)
 {
@@ -419,6 +370,7 @@ static void pin_starts(struct request *q, const struct follow_query *query, stru
 		return;
 	}
 	/* A stale or missing end is too low, which cannot make a resume skip records. */
+	s->may_share &= is_known;
 	if (!is_known)
 		offsets_read(&s->starts, &q->http->mount, q->name, "end", OFFSETS_NONE, &ignored);
 	s->id.checksum = hash_starts(s);
@@ -430,7 +382,7 @@ static void put_first_id(struct stream *s)
 {
 	buf_reset(&s->out);
 	buf_put_str(&s->out, RETRY_LINE);
-	put_id(s);
+	stream_put_id(s);
 	buf_put_u8(&s->out, '\n');
 }
 
@@ -481,160 +433,4 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 	else
 		follow_free(s);
 	return a->stream;
-}
-
-/* ---- Events ---- */
-
-/* Server-sent events need one "data:" line for each line of the text. */
-static void put_data(struct stream *s, const struct buf *text)
-{
-	const char *p = (const char *)text->data, *end = p + text->len;
-
-	while (p < end) {
-		const char *line = p;
-
-		while (p < end && *p != '\n' && *p != '\r')
-			p++;
-		buf_put_str(&s->out, "data: ");
-		buf_put(&s->out, line, (size_t)(p - line));
-		buf_put_u8(&s->out, '\n');
-		p++;
-	}
-	buf_put_u8(&s->out, '\n');
-}
-
-/* Sends a `progress` or `end` event. */
-static void put_progress(struct stream *s, const char *type)
-{
-	if (s->scanned)
-		put_id(s);
-	buf_printf(&s->out, "event: %s\ndata: {\"scanned\":%llu}\n\n", type,
-		   (unsigned long long)s->scanned);
-	s->reported = s->scanned;
-	s->reported_ms = clock_read_ms(CLOCK_MONOTONIC);
-}
-
-static bool has_progress(const struct stream *s)
-{
-	return (s->filter || *s->to) && s->scanned > s->reported;
-}
-
-static void put_record(struct stream *s, const char *line, size_t len)
-{
-	struct place place = { 0 };
-	struct buf text;
-	int matches = 0;
-
-	buf_init(&text);
-	if (message_put_given(line, len, s->is_decoded, &text, &place)) {
-		if (s->id.check == CHECK_REPEAT)
-			s->id.check = CHECK_DELETIONS;
-		s->id.checksum ^= hash_start(s, place.partition);
-		if (s->id.is_all && !*s->id.base)
-			snprintf(s->id.base, sizeof(s->id.base), "t%lld",
-				 (long long)place.timestamp_ms);
-		offsets_set(&s->id.next, place.partition, place.offset + 1);
-		s->scanned++;
-		matches = filter_match(s->filter, text.data, text.len);
-	}
-	if (matches > 0) {
-		put_id(s);
-		if (s->filter)
-			buf_printf(&s->out, "scanned: %llu\n", (unsigned long long)s->scanned);
-		put_data(s, &text);
-	}
-	if (matches < 0 || buf_err(&text))
-		s->out.err = -ENOMEM;
-	if (has_progress(s) && clock_read_ms(CLOCK_MONOTONIC) - s->reported_ms >= PROGRESS_MS)
-		put_progress(s, "progress");
-	buf_fini(&text);
-}
-
-static void put_error(struct stream *s, const struct refusal *r)
-{
-	struct buf text;
-
-	buf_init(&text);
-	problem_put(r, &text);
-	buf_put_str(&s->out, "event: error\n");
-	put_data(s, &text);
-	buf_fini(&text);
-}
-
-static void end_range(struct stream *s, struct feed *f)
-{
-	feed_close(f);
-	*f = s->feeds[--s->cnt];
-	s->has_ended = !s->cnt;
-	if (s->has_ended)
-		put_progress(s, "end");
-}
-
-/* Takes one record or error from the next feed that has one. Returns false if all are idle. */
-static bool take_event(struct stream *s)
-{
-	for (unsigned i = 0; i < s->cnt; i++) {
-		struct feed *f = &s->feeds[s->turn++ % s->cnt];
-		struct refusal r = { 0 };
-		const char *line;
-		size_t len;
-
-		switch (feed_next(f, &r, &line, &len)) {
-		case FEED_LINE:
-			put_record(s, line, len);
-			return true;
-		case FEED_FAILED:
-			put_error(s, &r);
-			/* The stream continues only if retention caused the error. */
-			s->has_ended = r.err != ESTALE || feed_is_deleted(f);
-			return true;
-		case FEED_NOTHING:
-			if (!*s->to)
-				break;
-			end_range(s, f);
-			return true;
-		}
-	}
-	return false;
-}
-
-static bool wait_event(struct stream *s)
-{
-	enum wait_end end = feeds_wait(s->feeds, s->cnt, s->client_fd, s->http->quit_fd,
-				       clock_read_ms(CLOCK_MONOTONIC) + KEEPALIVE_MS);
-
-	if (end == WAIT_TIMEOUT)
-		buf_put_str(&s->out, ":\n\n");
-	return end != WAIT_GONE;
-}
-
-ssize_t follow_read(struct stream *s, char *buf, size_t max)
-{
-	size_t len;
-
-	if (s->sent == s->out.len) {
-		/* Thousands of streams may be idle, so free the buffer once it is sent. */
-		buf_fini(&s->out);
-		s->sent = 0;
-		if (s->has_ended)
-			return 0;
-	}
-	while (!s->out.len && !buf_err(&s->out)) {
-		if (take_event(s))
-			continue;
-		if (has_progress(s)) {
-			put_progress(s, "progress");
-		} else if (s->is_id_due) {
-			put_id(s);
-			buf_put_u8(&s->out, '\n');
-		} else if (!wait_event(s)) {
-			return 0;
-		}
-	}
-	if (buf_err(&s->out))
-		return 0;
-	len = MIN(max, s->out.len - s->sent);
-	memcpy(buf, s->out.data + s->sent, len);
-	s->sent += len;
-	return (ssize_t)len;
 }

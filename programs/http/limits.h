@@ -47,6 +47,9 @@ static_assert(HTTP_POOL_BYTES >= 2 * HTTP_HEADER_MAX,
 #define HTTP_FILTER_DEPTH_MAX 16U
 /* A filtered read responds after it has scanned this much, even if nothing matched. */
 #define HTTP_SCAN_BYTES (32 * MIB)
+/* A stream that shares a read keeps this much unsent output, plus one event. Beyond that it reads
+ * for itself. Larger records are not shared. */
+#define HTTP_EVENT_BACKLOG_BYTES (64 * KIB)
 /* One user's share of the group members that the gateway maintains. Each keeps several files open.
  */
 #define HTTP_MEMBERS_MAX 4096U

@@ -10,6 +10,7 @@
 #include "programs/client/program.h"
 #include "programs/client/reporter.h"
 #include "programs/http/append.h"
+#include "programs/http/broadcast.h"
 #include "programs/http/member.h"
 #include "programs/http/server.h"
 #include "programs/security/secrets.h"
@@ -119,6 +120,7 @@ int main(int argc, char **argv)
 	struct program_options o;
 	/* The threads of the reporter and of a liveness check can outlive main(). */
 	static struct http http;
+	static struct broadcasts broadcasts;
 	static struct budget budget;
 	struct secrets *secrets;
 	sigset_t ends;
@@ -148,6 +150,8 @@ int main(int argc, char **argv)
 	mallopt(M_MMAP_THRESHOLD, 512 * 1024);
 	http.quit_fd = eventfd(0, EFD_CLOEXEC);
 	http.appenders = appenders_new(&http.mount, http.users ? users_own(http.users) : NULL);
+	broadcasts_init(&broadcasts);
+	http.broadcasts = &broadcasts;
 	http.members = members_new(&http.mount);
 	http.liveness = liveness_new(&http.mount);
 	if (http.quit_fd < 0 || !http.appenders || !http.members || !http.liveness ||

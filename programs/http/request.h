@@ -11,6 +11,7 @@
 #include "programs/client/user.h"
 
 struct appenders;
+struct broadcasts;
 struct logins;
 struct members;
 
@@ -23,6 +24,7 @@ struct http {
 	struct provider *provider; /* NULL without OIDC */
 	bool is_anonymous;	   /* --anonymous */
 	struct appenders *appenders;
+	struct broadcasts *broadcasts;
 	struct members *members;
 	struct liveness *liveness;
 	struct budget *budget;
@@ -45,7 +47,7 @@ struct request {
 	struct word key_text;
 	const struct request_key *key;
 	enum body_type body_type;
-	bool is_head;
+	bool is_head, is_http_1_1;
 	bool is_decoded; /* records are read or written in the jsonl format */
 	struct buf body;
 	struct refusal refusal;
@@ -81,6 +83,8 @@ const char *request_header(const struct request *q, const char *name);
 bool request_has_room(struct request *q, size_t len);
 /* The client's socket, for detecting a disconnect. */
 int request_socket(const struct request *q);
+/* Whether a stream goes to that socket in chunks, and without TLS. If not, it still might. */
+bool request_is_plain_chunked(const struct request *q);
 /* Appends the error as a problem+json object. */
 void problem_put(const struct refusal *r, struct buf *out);
 

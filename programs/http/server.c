@@ -107,6 +107,15 @@ int request_socket(const struct request *q)
 		->connect_fd;
 }
 
+/* Some versions of libmicrohttpd do not use chunks if the connection closes afterwards. */
+bool request_is_plain_chunked(const struct request *q)
+{
+	const char *connection = request_header(q, "Connection");
+
+	return !q->tls_session && q->is_http_1_1 &&
+	       (!connection || !strcasecmp(connection, "keep-alive"));
+}
+
 bool request_number(struct request *q, const char *name, uint64_t min, uint64_t max, uint64_t def,
 		    uint64_t *ret)
 {
@@ -458,6 +467,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
 		x->q.conn = c;
 		x->q.login = &x->login;
 		x->q.is_head = !strcmp(method, "HEAD");
+		x->q.is_http_1_1 = !strcmp(version, MHD_HTTP_VERSION_1_1);
 		conns_touch(&s->conns, c, false);
 		/* If a request with a long body is rejected, respond immediately, which closes the
 		 * connection. A short body is read first, so the connection stays open. */

@@ -94,6 +94,8 @@ static bool link_read(struct link *l)
 	end = strstr(l->answer, "\r\n\r\n");
 	if (!end)
 		return false;
+	if (!strncmp(l->answer, "HTTP/1.1 204", 12))
+		return true;
 	if (strncmp(l->answer, "HTTP/1.1 201", 12))
 		die(EPROTO, "", end + 4);
 	length = strstr(l->answer, "Content-Length: ");

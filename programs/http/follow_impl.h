@@ -1,0 +1,64 @@
+/*
+ * The state of an event stream. follow.c starts it, and follow_events.c sends its events.
+ *
+ * Its records come from one of three places. It starts with its own feeds. When those are idle, it
+ * closes them and joins a broadcast if it can. If the broadcast drops it, it reads from a tail
+ * until it can join again.
+ */
+#ifndef TOPICFS_HTTP_FOLLOW_IMPL_H
+#define TOPICFS_HTTP_FOLLOW_IMPL_H
+
+#include "programs/http/broadcast.h"
+#include "programs/http/event_id.h"
+#include "programs/http/follow.h"
+
+/* The first ID of a stream that cannot be resumed before its first record. */
+#define UNKNOWN_ID "unknown"
+
+struct stream {
+	/* Only for the connection's thread, or constant. */
+	struct request *q; /* valid during follow_read() */
+	int client_fd;
+	bool can_send_directly; /* the broadcast's thread may write to client_fd */
+	bool is_decoded;
+	char to[80];	    /* "..END" for a range, otherwise empty */
+	struct feed *feeds; /* owned */
+	unsigned cnt, turn;
+	struct tail_source source;
+	struct buf sending; /* output that libmicrohttpd is taking */
+	size_t sent;
+
+	/* While it has joined a broadcast, the subscriber's lock guards the rest. */
+	struct subscriber subscriber;
+	bool may_share;	  /* false if its ID may not be its exact position */
+	bool is_parked;	  /* its thread waits, and all earlier output is in the socket */
+	struct tail tail; /* tail.next is also its position in a broadcast */
+	bool has_ended;
+	bool is_id_due;		    /* send the ID before waiting for records */
+	struct filter *filter;	    /* owned; NULL: none */
+	uint64_t scanned, reported; /* records read, in total and at the last progress event */
+	int64_t reported_ms;
+	struct event_id id; /* its checksum covers the starts of the partitions that it omits */
+	/* With CHECK_EXACT, the offsets that the time in `base` stands for. Otherwise the oldest
+	 * retained offsets, which show on resume whether records were deleted. */
+	struct offsets starts;
+	uint64_t position_hash; /* with CHECK_REPEAT, a hash of the request's position */
+	struct buf torn_chunk;	/* the rest of a chunk that was sent directly; precedes `out` */
+	struct buf out;		/* new output */
+};
+
+/* ---- follow.c ---- */
+
+/* Opens feeds at the stream's ID, as for a client that resumes. Fails with q->refusal. */
+bool stream_reopen(struct stream *s);
+
+/* ---- follow_events.c ---- */
+
+/* A partition's term of the checksum. It is 0 for offset 0, so partitions can be added. */
+uint64_t stream_hash_start(const struct stream *s, uint32_t partition);
+void stream_put_id(struct stream *s);
+void stream_put_error(struct stream *s, const struct refusal *r);
+void stream_close_files(struct stream *s);
+enum delivery_result stream_deliver(struct subscriber *subscriber, const struct delivery *d);
+
+#endif
