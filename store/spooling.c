@@ -16,8 +16,8 @@
 #define PERIOD_MS 1000
 /* Creating the file again costs a page fault for each of its pages. */
 #define QUIET_MS 10000
-/* The files that one tick writes because of their age. */
-#define FLUSHES_MAX 16U
+/* The files that one tick writes because of their age. Each can take a millisecond. */
+#define FLUSHES_MAX 2U
 
 /* Opens a segment's file, unless another segment has taken its name. */
 static int open_spooled(struct disk *d, const struct spool_name *name, int *ret_fd)
