@@ -122,7 +122,8 @@ static void start(struct store *s)
 	d->spool_cnt++;
 	if (d->spool)
 		return;
-	/* Appends are merely slower without the file. The next busy period tries again. */
+	/* Appends are merely slower without the file. */
+	s->spooling.retry_ms = s->mono_ms + QUIET_MS;
 	(void)!remove_file(s);
 	spooling_detach(s);
 }
@@ -167,7 +168,8 @@ static int flush_aged(struct store *s)
 
 static bool can_start(const struct store *s)
 {
-	return s->disk->spool_len >= SPOOL_LEN_MIN && s->disk->ahead_left >= 4 * s->disk->spool_len;
+	return s->mono_ms >= s->spooling.retry_ms && s->disk->spool_len >= SPOOL_LEN_MIN &&
+	       s->disk->ahead_left >= 4 * s->disk->spool_len;
 }
 
 void spooling_tick(struct store *s)
@@ -205,11 +207,11 @@ size_t store_spool_bytes(const struct store *s)
 
 int64_t spooling_deadline(const struct store *s)
 {
-	int64_t since_ms, due_ms = s->spooling.busy_ms + QUIET_MS;
+	int64_t since_ms;
 
 	if (!s->disk->spool)
 		return INT64_MAX;
-	if (spool_oldest(s->disk->spool, &since_ms) >= 0)
-		due_ms = MIN(due_ms, since_ms + PERIOD_MS);
-	return MAX(due_ms, s->spooling.retry_ms);
+	/* An append can follow without a tick. */
+	spool_oldest(s->disk->spool, &since_ms);
+	return MAX(MIN(since_ms, s->mono_ms) + PERIOD_MS, s->spooling.retry_ms);
 }

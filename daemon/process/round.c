@@ -15,6 +15,8 @@
 
 /* If other brokers do not respond for this long, they see a restart as they would see a crash. */
 #define HAND_OVER_MS 500
+/* The store sees how busy it is only at a tick. */
+#define SOCKET_TICK_MS 20
 /* A longer round is logged. */
 #define SLOW_US 100000
 /* A shorter round without a request is not counted, because the loop spins while it waits. */
@@ -98,7 +100,7 @@ bool round_has_more(const struct round *r)
 	       files_have_more(r->fs) || queues_have_more(r->broker->host.groups);
 }
 
-static void end_round(struct round *r, bool had_events)
+static void end_round(struct round *r, bool had_events, bool had_socket_requests)
 {
 	struct broker *b = r->broker;
 	struct timers *timers = &b->host.timers;
@@ -107,7 +109,8 @@ static void end_round(struct round *r, bool had_events)
 	timers_wake_at(timers, streams_tick(&b->streams, timers->now_ms));
 	timers_wake_at(timers, limiter_deadline_ms(&b->host.limiter));
 	r->deadline_ms = MIN(r->deadline_ms, timers_deadline(timers));
-	if (timers->now_ms >= r->deadline_ms || (had_events && timers->now_ms != r->ticked_ms))
+	if (timers->now_ms >= r->deadline_ms || (had_events && timers->now_ms != r->ticked_ms) ||
+	    (had_socket_requests && timers->now_ms - r->ticked_ms >= SOCKET_TICK_MS))
 		tick(r);
 }
 
@@ -249,7 +252,7 @@ int round_turn(struct round *r, unsigned *ret_cnt)
 	if (*ret_cnt < ROUND_BURST)
 		store_kick(b->host.store);
 	end_step(r, "responses and the journal");
-	end_round(r, *ret_cnt);
+	end_round(r, *ret_cnt, socket_cnt);
 	end_timing(r, *ret_cnt || socket_cnt);
 	return 0;
 }
