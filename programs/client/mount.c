@@ -475,6 +475,11 @@ ssize_t mount_file_write(struct mount_file *f, const void *data, size_t len, uin
 	return call_file(f, q, NULL, r);
 }
 
+void mount_file_read_ahead(struct mount_file *f, size_t max)
+{
+	f->read_size = (uint32_t)MIN(max, (size_t)FILES_DATA_MAX);
+}
+
 void mount_file_write_as(struct mount_file *f, uint32_t uid)
 {
 	f->has_writer = true;

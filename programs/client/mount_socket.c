@@ -189,7 +189,7 @@ static void disconnect(struct mount_file *f)
 	if (f->fd >= 0)
 		close(f->fd);
 	f->fd = -1;
-	f->is_waiting = false;
+	f->is_waiting = f->is_reading = false;
 }
 
 static int get_connection(struct mount_call *c, struct mount_file *f)
@@ -225,6 +225,14 @@ static int send_request(const struct mount_file *f, struct files_request q, stru
 	if (q.op == FILES_MKDIR || q.op == FILES_OPEN || q.op == FILES_PUT)
 		q.mode &= ~f->mount->umask;
 	files_put_request(frame, &q);
+	if (q.op == FILES_WRITE && f->read_size) {
+		q.op = FILES_READ;
+		q.flags = 0;
+		q.pos = FILES_POS_CURRENT;
+		q.size = f->read_size;
+		q.data.len = 0;
+		files_put_request(frame, &q);
+	}
 	return buf_err(frame) ? -ENOMEM : send_all(f->fd, frame);
 }
 
@@ -234,16 +242,19 @@ static int exchange(struct mount_call *c, struct mount_file *f, struct files_req
 {
 	struct files_response a;
 	struct buf frame = { 0 };
-	int r = send_request(f, q, &frame);
+	const bool is_sent = f->is_reading && q.op == FILES_READ;
+	int r = is_sent ? 0 : send_request(f, q, &frame);
 
 	/* The request has ended the wait. */
-	if (!r && f->is_waiting)
+	if (!r && (f->is_waiting || (f->is_reading && !is_sent)))
 		r = receive_frame(f->fd, &frame);
 	if (!r)
 		r = receive_frame(f->fd, &frame);
 	if (!r && files_get_response(frame.data, frame.len, &a))
 		r = -ECONNABORTED;
 	f->is_waiting = false;
+	f->is_reading = !r && q.op == FILES_WRITE && f->read_size;
+	f->read_size = 0;
 	f->is_broken |= r != 0;
 	if (r) {
 		shutdown(f->fd, SHUT_RDWR);
@@ -264,6 +275,7 @@ void mount_socket_wait(struct mount_file *f)
 {
 	struct buf frame = { 0 };
 
+	PRE(!f->is_reading);
 	if (f->is_waiting)
 		return;
 	f->is_waiting = !send_request(f, (struct files_request){ .op = FILES_WAIT }, &frame);

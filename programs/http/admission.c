@@ -141,6 +141,11 @@ static struct seat *get_seat(struct admission *a)
 	return NULL;
 }
 
+bool admission_is_unlimited(struct admission *a, const struct request *q)
+{
+	return !keys_of(a, &q->http->mount, q->user ? q->user->uid : a->own_uid, false);
+}
+
 bool admission_check(struct admission *a, struct request *q, const struct route *route,
 		     bool *ret_closes)
 {

@@ -24,5 +24,8 @@ void admission_free(struct admission *a);
  */
 bool admission_check(struct admission *a, struct request *q, const struct route *route,
 		     bool *ret_closes);
+/* Whether no quota limits the requests of q's user. Any thread that acts as the user may call it.
+ */
+bool admission_is_unlimited(struct admission *a, const struct request *q);
 
 #endif

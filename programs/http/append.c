@@ -30,7 +30,7 @@
 /* The size of the broker's buffer for unread acknowledgements. */
 #define ACKS_MAX MIB
 
-enum batch_state { WAITS, LEADS, DONE };
+enum batch_state { WAITS, SLEEPS, LEADS, DONE };
 
 struct appender {
 	struct list link; /* in appenders, most recently used last */
@@ -309,6 +309,11 @@ static struct mount_file *open_file(struct appender *a, struct batch *run)
 	return *f;
 }
 
+static size_t acks_len(uint32_t cnt)
+{
+	return MIN((size_t)cnt * 128 + 512, ACKS_MAX / 2);
+}
+
 /* Reads the acknowledgements for cnt lines. For plain lines the last one is enough. If the broker's
  * buffer overflows, one read fails with ESTALE, but the last acknowledgement is kept. */
 static bool read_acks(struct appender *a, struct mount_file *f, uint32_t cnt, bool is_json)
@@ -318,8 +323,7 @@ static bool read_acks(struct appender *a, struct mount_file *f, uint32_t cnt, bo
 
 	buf_reset(&a->acks);
 	while (found < cnt) {
-		size_t max = MIN((size_t)cnt * 128 + 512, ACKS_MAX / 2);
-		ssize_t len = mount_file_read(f, &a->acks, max, NULL);
+		ssize_t len = mount_file_read(f, &a->acks, acks_len(cnt), NULL);
 
 		if (len == -ESTALE && !is_json && !was_lost) {
 			was_lost = true;
@@ -456,6 +460,8 @@ static bool write_run(struct appender *a, struct batch *run, const void *lines, 
 
 	if (!f)
 		return false;
+	if (len <= ATOMIC_WRITE_MAX)
+		mount_file_read_ahead(f, acks_len(cnt));
 	/* Only a single line longer than ATOMIC_WRITE_MAX needs several writes. */
 	for (size_t done = 0; done < len; done += (size_t)written) {
 		written = mount_file_write(f, (const char *)lines + done, len - done,
@@ -537,8 +543,8 @@ static void wake(struct batch *b, enum batch_state state)
 
 	/* The owner may free the batch as soon as it sees the new state. The futex call uses only
 	 * the address. */
-	atomic_store(word, state);
-	syscall(SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+	if (atomic_exchange(word, state) == SLEEPS)
+		syscall(SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
 }
 
 /* Dequeues the batches for the next write, at least one. The caller holds the lock. */
@@ -566,14 +572,15 @@ static struct batch *take_run(struct appender *a, uint32_t *ret_cnt)
 }
 
 /* Performs the next write. own is this thread's batch, which is first in the queue. */
-static void lead(struct appender *a, struct batch *own)
+static void lead(struct appender *a, struct batch *own, bool may_yield)
 {
 	struct batch *run, *next, *b;
 	uint32_t cnt;
 
 	/* If the last write was combined, let other runnable threads enqueue first. One larger
-	 * write uses less CPU time than several small ones. */
-	if (a->was_combined)
+	 * write uses less CPU time than several small ones. Synced writes are slow enough to
+	 * collect others, and on a busy machine a yield can take longer than a sync. */
+	if (a->was_combined && may_yield)
 		sched_yield();
 	pthread_mutex_lock(&a->lock);
 	run = take_run(a, &cnt);
@@ -597,28 +604,35 @@ static void lead(struct appender *a, struct batch *own)
 	}
 }
 
-bool append(struct appender *a, struct batch *b)
+/* Waits until another thread has written the batch, or it is this thread's turn. */
+static enum batch_state await(struct batch *b)
 {
-	bool leads;
+	unsigned state = WAITS;
 
-	PRE(b->cnt && (b->len <= ATOMIC_WRITE_MAX || b->cnt == 1));
-	b->next = NULL;
-	b->refusal = (struct refusal){ 0 };
-	b->is_stale = false;
-	b->stored = b->number = 0;
-	atomic_store(&b->state, WAITS);
+	if (atomic_compare_exchange_strong(&b->state, &state, SLEEPS))
+		while ((state = atomic_load(&b->state)) == SLEEPS)
+			syscall(SYS_futex, &b->state, FUTEX_WAIT_PRIVATE, SLEEPS, NULL, NULL, 0);
+	return state;
+}
+
+void append_all(struct appender *a, struct batch *const *batches, unsigned cnt)
+{
 	pthread_mutex_lock(&a->lock);
-	if (a->first)
-		a->last->next = b;
-	else
-		a->first = b;
-	a->last = b;
-	leads = !a->is_busy;
-	a->is_busy = true;
+	for (unsigned i = 0; i < cnt; i++) {
+		struct batch *b = batches[i];
+
+		PRE(b->cnt && (b->len <= ATOMIC_WRITE_MAX || b->cnt == 1) && !b->refusal.status);
+		b->next = NULL;
+		atomic_init(&b->state, a->is_busy ? WAITS : LEADS);
+		if (a->first)
+			a->last->next = b;
+		else
+			a->first = b;
+		a->last = b;
+		a->is_busy = true;
+	}
 	pthread_mutex_unlock(&a->lock);
-	while (!leads && atomic_load(&b->state) == WAITS)
-		syscall(SYS_futex, &b->state, FUTEX_WAIT_PRIVATE, WAITS, NULL, NULL, 0);
-	if (leads || atomic_load(&b->state) == LEADS)
-		lead(a, b);
-	return !b->refusal.status;
+	for (unsigned i = 0; i < cnt; i++)
+		if (await(batches[i]) == LEADS)
+			lead(a, batches[i], cnt == 1 && !(a->flags & O_DSYNC));
 }

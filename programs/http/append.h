@@ -1,7 +1,7 @@
 /*
- * Group commit for publish requests. A request costs two calls on the mount, however many records
- * it has: a write, and a read of the resulting offsets. Requests that arrive while a write is in
- * flight are therefore combined into the next write. Each request gets its own offsets or error.
+ * Group commit for publish requests. A request costs one round trip to the broker, however many
+ * records it has: a write, and a read of the resulting offsets. Requests that arrive while a write
+ * is in flight are combined into the next write. Each request gets its own offsets or error.
  *
  *	thread 1   append(a) ── write a ── read ──┐ done
  *	thread 2      append(b) … waits …         ├─ write b c d ── read ── done
@@ -76,10 +76,11 @@ void appenders_forget(struct appenders *all, const char *topic);
  * acknowledgements. */
 uint32_t appender_json_max(const struct appender *a);
 
-/* Blocks until the records are stored or the write has failed. */
-bool append(struct appender *a, struct batch *b);
-/* The same for json lines and a file with an expected offset, such as "0@42". The write is never
- * combined with others, and does not wait for them. */
+/* Blocks until each batch is stored or has an error in its `refusal`. The results must be zeroed.
+ */
+void append_all(struct appender *a, struct batch *const *batches, unsigned cnt);
+/* Appends one batch of json lines to a file with an expected offset, such as "0@42". The write is
+ * never combined with others, and does not wait for them. */
 bool append_at(struct appender *a, struct batch *b, const char *file);
 
 #endif

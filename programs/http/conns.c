@@ -50,19 +50,17 @@ void conns_remove(struct conns *cs, struct conn *c)
 	list_remove(&c->link);
 	cs->cnt -= !c->is_over;
 	pthread_mutex_unlock(&cs->lock);
+	repeat_fini(&c->repeat);
 	free(c);
 }
 
-void conns_touch(struct conns *cs, struct conn *c, bool is_busy)
+void conn_touch(struct conn *c, bool is_busy)
 {
-	int64_t now_ms = clock_read_ms(CLOCK_MONOTONIC);
-
 	if (!c)
 		return;
-	pthread_mutex_lock(&cs->lock);
-	c->last_ms = now_ms;
+	/* conns_tick() reads them in the opposite order. */
+	c->last_ms = clock_read_ms(CLOCK_MONOTONIC);
 	c->is_busy = is_busy;
-	pthread_mutex_unlock(&cs->lock);
 }
 
 /* After shutdown(), the connection's thread reads end of file and closes the socket. */

@@ -5,6 +5,7 @@
 #include "lib/base/list.h"
 #include "lib/net/address.h"
 #include "programs/client/shares.h"
+#include "programs/http/repeat.h"
 #include "programs/security/logins.h"
 
 #include <pthread.h>
@@ -12,12 +13,13 @@
 
 struct conn {
 	struct list link;
-	int fd;		 /* borrowed while it is in the list */
-	int64_t last_ms; /* when data last arrived or a response was completed */
-	bool is_busy;	 /* a handler is running or responding */
-	bool is_over;	 /* accepted above the connection limit */
+	int fd;			 /* borrowed while it is in the list */
+	_Atomic int64_t last_ms; /* when data last arrived or a response was completed */
+	_Atomic bool is_busy;	 /* a handler is running or responding */
+	bool is_over;		 /* accepted above the connection limit */
 	/* Only for the connection's thread. */
 	struct conn_seat seat; /* unused without logins, and above the limit */
+	struct repeat repeat;
 	char peer[ADDRESS_TEXT_MAX];
 	bool is_admitted;      /* by local_peer_is_admitted() */
 	bool has_shaken_hands; /* the TLS handshake has finished */
@@ -42,7 +44,7 @@ struct conn *conns_add(struct conns *cs, int fd);
 /* Accepts NULL. */
 void conns_remove(struct conns *cs, struct conn *c);
 /* Restarts the idle timer after data has arrived or a response is complete. c may be NULL. */
-void conns_touch(struct conns *cs, struct conn *c, bool is_busy);
+void conn_touch(struct conn *c, bool is_busy);
 /* Shuts down the connections that have been idle for too long. */
 void conns_tick(struct conns *cs);
 

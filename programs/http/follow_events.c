@@ -5,6 +5,7 @@
 #include "lib/base/hash.h"
 #include "programs/http/filter/filter.h"
 #include "programs/http/limits.h"
+#include "programs/http/wire.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -334,24 +335,6 @@ static bool wait_joined(struct stream *s)
 	return !p[0].revents && !p[1].revents;
 }
 
-/* Finishes a chunk that libmicrohttpd does not know of. Returns false like wait_joined(). */
-static bool send_torn_chunk(const struct stream *s, const struct buf *rest)
-{
-	for (size_t done = 0; done < rest->len;) {
-		struct pollfd p[] = { { .fd = s->client_fd, .events = POLLOUT },
-				      { .fd = s->q->http->quit_fd, .events = POLLIN } };
-		ssize_t len;
-
-		poll(p, ARRAY_CNT(p), -1);
-		len = send(s->client_fd, rest->data + done, rest->len - done,
-			   MSG_DONTWAIT | MSG_NOSIGNAL);
-		if (p[1].revents || (len < 0 && errno != EAGAIN && errno != EINTR))
-			return false;
-		done += (size_t)MAX(len, 0);
-	}
-	return true;
-}
-
 /* ---- Sending ---- */
 
 /* Takes one step towards new output. The caller holds the lock, which is uncontended unless the
@@ -399,7 +382,7 @@ static bool refill(struct stream *s)
 	torn_chunk = s->torn_chunk;
 	s->out = s->torn_chunk = (struct buf){ 0 };
 	pthread_mutex_unlock(&s->subscriber.lock);
-	good = good && !buf_err(&s->sending) && send_torn_chunk(s, &torn_chunk);
+	good = good && !buf_err(&s->sending) && wire_send(s->q, &torn_chunk);
 	buf_fini(&torn_chunk);
 	return good;
 }

@@ -30,6 +30,11 @@ static_assert(HTTP_POOL_BYTES >= 2 * HTTP_HEADER_MAX,
 /* Only touched pages use memory, about 20 KiB per thread. */
 #define HTTP_STACK_BYTES (256U * 1024U)
 
+/* A lane (lane.h) serves requests up to these sizes. Larger ones are worth a thread's wakeup. */
+#define HTTP_LANE_HEAD_BYTES (4U * 1024U)
+#define HTTP_LANE_REQUEST_BYTES (16U * 1024U)
+#define HTTP_LANE_RECORDS_MAX 128U
+
 /* Messages per request. Each needs about 70 bytes of memory in addition to the body. */
 #define HTTP_RECORDS_MAX (1U << 20)
 /* Records per response (max_messages). */

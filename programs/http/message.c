@@ -208,9 +208,13 @@ bool place_parse(const char *line, size_t len, struct place *ret)
 
 void message_put_time(struct buf *out, int64_t timestamp_ms)
 {
-	char text[RFC3339_LEN + 1];
+	/* The records of one write usually have the same time. */
+	static _Thread_local char text[RFC3339_LEN + 1];
+	static _Thread_local int64_t text_ms;
 
-	rfc3339_encode(timestamp_ms, text);
+	if (!*text || text_ms != timestamp_ms)
+		rfc3339_encode(timestamp_ms, text);
+	text_ms = timestamp_ms;
 	buf_put_u8(out, '"');
 	buf_put(out, text, RFC3339_LEN);
 	buf_put_u8(out, '"');

@@ -7,8 +7,9 @@
  * partition by partition, in writes that are as large as possible. A request with an
  * expected offset is always one write in the json format.
  */
+#include "programs/http/publish.h"
+
 #include "lib/base/sort.h"
-#include "programs/http/append.h"
 #include "programs/http/calls.h"
 #include "programs/http/key.h"
 #include "programs/http/limits.h"
@@ -24,7 +25,7 @@
 struct records {
 	struct request *q;
 	struct appender *to;
-	bool is_json;
+	bool is_json, is_list;
 	bool is_conditional; /* the next two fields are set */
 	uint64_t partition, expected_offset;
 	uint32_t cnt;
@@ -165,7 +166,7 @@ static bool take_text(struct records *rs)
 	return true;
 }
 
-static bool take_json(struct records *rs, bool *ret_is_list)
+static bool take_json(struct records *rs)
 {
 	struct request *q = rs->q;
 	struct scan_value name;
@@ -186,7 +187,7 @@ static bool take_json(struct records *rs, bool *ret_is_list)
 		if (scan_member(&s, &name))
 			return refuse_http(&q->refusal, 400, "\"messages\" must be the only field");
 	} else {
-		*ret_is_list = false;
+		rs->is_list = false;
 		if (!message_parse(&s, 0, &m, &q->refusal) || !take(rs, &m))
 			return false;
 	}
@@ -194,15 +195,15 @@ static bool take_json(struct records *rs, bool *ret_is_list)
 	       refuse_http(&q->refusal, 400, "the request body is not valid JSON: %s", s.why);
 }
 
-static bool take_body(struct records *rs, bool *ret_is_list)
+static bool take_body(struct records *rs)
 {
 	struct request *q = rs->q;
 
 	rs->cnt = 0;
 	buf_reset(&rs->lines);
 	buf_reset(&rs->ends);
-	*ret_is_list = true;
-	if (!(q->body_type == BODY_TEXT ? take_text(rs) : take_json(rs, ret_is_list)))
+	rs->is_list = true;
+	if (!(q->body_type == BODY_TEXT ? take_text(rs) : take_json(rs)))
 		return false;
 	if (!rs->cnt)
 		return refuse_http(&q->refusal, 400, "the request body contains no messages");
@@ -214,7 +215,7 @@ static bool take_body(struct records *rs, bool *ret_is_list)
 
 /* ---- Writing ---- */
 
-static bool send_conditional(struct records *rs, struct batch *b)
+static void send_conditional(struct records *rs, struct batch *b)
 {
 	unsigned long long offset = rs->expected_offset;
 	char file[PATH_MAX];
@@ -224,7 +225,20 @@ static bool send_conditional(struct records *rs, struct batch *b)
 			 request_dir(rs->q) + strlen(rs->q->name) + 1, offset);
 	else
 		snprintf(file, sizeof(file), "%u@%llu", (uint32_t)rs->partition, offset);
-	return append_at(rs->to, b, file);
+	append_at(rs->to, b, file);
+}
+
+static bool take_result(struct records *rs, const struct batch *b)
+{
+	if (!b->refusal.status) {
+		rs->stored += b->cnt;
+		return true;
+	}
+	rs->stored += b->stored;
+	rs->bad = b->number;
+	rs->is_stale = b->is_stale;
+	rs->q->refusal = b->refusal;
+	return false;
 }
 
 static bool send_batch(struct records *rs, const uint8_t *lines, size_t len, uint32_t cnt,
@@ -237,15 +251,11 @@ static bool send_batch(struct records *rs, const uint8_t *lines, size_t len, uin
 			   .is_encoded = rs->q->is_decoded,
 			   .places = places };
 
-	if (rs->is_conditional ? send_conditional(rs, &b) : append(rs->to, &b)) {
-		rs->stored += cnt;
-		return true;
-	}
-	rs->stored += b.stored;
-	rs->bad = b.number;
-	rs->is_stale = b.is_stale;
-	rs->q->refusal = b.refusal;
-	return false;
+	if (rs->is_conditional)
+		send_conditional(rs, &b);
+	else
+		append_all(rs->to, &(struct batch *){ &b }, 1);
+	return take_result(rs, &b);
 }
 
 /* Writes the records in several batches. Each entry of order is partition << 32 | record index. */
@@ -339,9 +349,9 @@ static void put_published(struct records *rs, uint32_t idx, struct buf *out)
 	buf_put_u8(out, '}');
 }
 
-static void put_answer(struct records *rs, bool is_list, struct buf *out)
+static void put_answer(struct records *rs, struct buf *out)
 {
-	if (!is_list) {
+	if (!rs->is_list) {
 		put_published(rs, 0, out);
 	} else {
 		buf_reserve(out, rs->cnt * (strlen(rs->q->name) + 112));
@@ -356,28 +366,36 @@ static void put_answer(struct records *rs, bool is_list, struct buf *out)
 	buf_put_u8(out, '\n');
 }
 
-static bool publish(struct records *rs, struct answer *a)
-{
-	bool is_list = false, good;
+/* ---- A request ---- */
 
+static bool parse(struct records *rs)
+{
 	rs->is_json = rs->q->is_decoded || rs->is_conditional || rs->q->key;
 	rs->is_stale = false;
 	buf_reset(&rs->parts);
 	buf_reset(&rs->keys);
 	rs->bad = 0;
-	good = take_body(rs, &is_list);
-	if (!good && !rs->q->refusal.status) {
-		rs->is_json = true;
-		good = take_body(rs, &is_list);
+	if (take_body(rs))
+		return true;
+	rs->is_json = true;
+	return !rs->q->refusal.status && take_body(rs);
+}
+
+static bool conclude(struct records *rs, bool is_stored, struct answer *a)
+{
+	/* If the open files belonged to a deleted topic or a dead broker, retry with new files. */
+	if (!is_stored && rs->is_stale && !rs->stored) {
+		rs->q->refusal = (struct refusal){ 0 };
+		if (!parse(rs))
+			return false;
+		is_stored = send_all(rs);
 	}
-	if (!good)
-		return false;
-	if (send_all(rs)) {
+	if (is_stored) {
 		a->status = 201;
-		put_answer(rs, is_list, &a->body);
+		put_answer(rs, &a->body);
 		return true;
 	}
-	if (is_list && rs->bad)
+	if (rs->is_list && rs->bad)
 		refusal_put_number(&rs->q->refusal, rs->bad);
 	if (rs->q->refusal.outcome == OUTCOME_DONE && rs->stored < rs->cnt)
 		rs->q->refusal.outcome = OUTCOME_PARTIAL;
@@ -385,7 +403,7 @@ static bool publish(struct records *rs, struct answer *a)
 		refusal_set_partial(&rs->q->refusal);
 	/* "stored":0 would claim that nothing was stored. */
 	rs->q->refusal.has_stored =
-		is_list && (rs->stored || rs->q->refusal.outcome != OUTCOME_UNKNOWN);
+		rs->is_list && (rs->stored || rs->q->refusal.outcome != OUTCOME_UNKNOWN);
 	rs->q->refusal.stored = rs->stored;
 	return false;
 }
@@ -403,29 +421,84 @@ static bool parse_condition(struct records *rs)
 	       request_number(q, "expected_offset", 0, INT64_MAX, 0, &rs->expected_offset);
 }
 
+static void records_fini(struct records *rs)
+{
+	buf_fini(&rs->lines);
+	buf_fini(&rs->ends);
+	buf_fini(&rs->parts);
+	buf_fini(&rs->keys);
+	buf_fini(&rs->places);
+	buf_fini(&rs->scratch);
+}
+
+struct appender *publish_appender(struct request *q)
+{
+	bool syncs;
+
+	if (!request_flag(q, "encode", &q->is_decoded) || !request_flag(q, "sync", &syncs))
+		return NULL;
+	return appender_get(q->http->appenders, q->user, q->name, syncs, &q->refusal);
+}
+
 bool call_publish(struct request *q, struct answer *a)
 {
-	struct records rs = { .q = q };
-	bool good, syncs = false;
+	struct records rs = { .q = q, .to = publish_appender(q) };
+	bool good;
 
-	if (!request_flag(q, "encode", &q->is_decoded) || !request_flag(q, "sync", &syncs) ||
-	    !parse_condition(&rs))
-		return false;
-	rs.to = appender_get(q->http->appenders, q->user, q->name, syncs, &q->refusal);
 	if (!rs.to)
 		return false;
-	good = publish(&rs, a);
-	/* If the open files belonged to a deleted topic or a dead broker, retry with new files. */
-	if (!good && rs.is_stale && !rs.stored) {
-		q->refusal = (struct refusal){ 0 };
-		good = publish(&rs, a);
-	}
+	good = parse_condition(&rs) && parse(&rs) && conclude(&rs, send_all(&rs), a);
 	appender_put(q->http->appenders, rs.to);
-	buf_fini(&rs.lines);
-	buf_fini(&rs.ends);
-	buf_fini(&rs.parts);
-	buf_fini(&rs.keys);
-	buf_fini(&rs.places);
-	buf_fini(&rs.scratch);
+	records_fini(&rs);
 	return good;
+}
+
+/* ---- A request in steps ---- */
+
+struct publication {
+	struct records records;
+	struct batch batch;
+};
+
+struct publication *publication_new(struct request *q, struct appender *to, uint32_t max_cnt)
+{
+	struct publication *p = malloc(sizeof(*p));
+	struct records *rs;
+
+	PRE(!q->key && max_cnt <= appender_json_max(to));
+	if (!p)
+		return NULL;
+	rs = &p->records;
+	*rs = (struct records){ .q = q, .to = to };
+	if (!parse(rs) || rs->cnt > max_cnt || rs->lines.len > ATOMIC_WRITE_MAX) {
+		publication_free(p);
+		return NULL;
+	}
+	p->batch = (struct batch){ .lines = rs->lines.data,
+				   .len = rs->lines.len,
+				   .cnt = rs->cnt,
+				   .parts = rs->is_json ? AT(rs->parts, uint32_t) : NULL,
+				   .is_encoded = q->is_decoded,
+				   .places = AT(rs->places, struct place) };
+	return p;
+}
+
+struct batch *publication_batch(struct publication *p)
+{
+	return &p->batch;
+}
+
+bool publication_finish(struct publication *p, struct answer *a)
+{
+	if (conclude(&p->records, take_result(&p->records, &p->batch), a))
+		return true;
+	topic_classify_error(p->records.q);
+	return false;
+}
+
+void publication_free(struct publication *p)
+{
+	if (p)
+		records_fini(&p->records);
+	free(p);
 }

@@ -31,6 +31,7 @@ struct server {
 	struct MHD_Daemon *daemon;
 	struct conns conns;
 	struct admission *admission;
+	struct lanes lanes;
 	struct shares body_bytes;
 	bool is_started;
 	char why[200]; /* libmicrohttpd's last message during startup */
@@ -47,10 +48,11 @@ struct exchange {
 	const struct asset *asset;
 	struct decoder *decoder; /* owned; NULL: the body is not compressed */
 	bool is_bad_encoding;
-	bool is_over;	  /* its connection is above the limit */
-	size_t reserved;  /* this request's share of server->body_bytes */
-	size_t ignored;	  /* body bytes discarded after an error */
-	bool is_answered; /* by send_error_early() */
+	bool is_over;	   /* its connection is above the limit */
+	size_t reserved;   /* this request's share of server->body_bytes */
+	size_t ignored;	   /* body bytes discarded after an error */
+	bool is_published; /* a lane could have served it */
+	bool is_answered;  /* by send_error_early() */
 };
 
 /* ---- Request accessors for handlers ---- */
@@ -314,6 +316,8 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 		if (strcmp(x->route->method, "GET") != 0)
 			refusal_set_done(&x->q.refusal);
 	}
+	x->is_published = good && x->route->call == call_publish && !x->is_over &&
+			  admission_is_unlimited(s->admission, &x->q);
 	if (good)
 		return send_response(x, &a);
 	if (x->route && strstr(x->route->path, "/topics/*"))
@@ -448,13 +452,27 @@ static bool take_body(struct server *s, struct exchange *x, const char *data, si
 	return true;
 }
 
+static struct conn *conn_of(struct MHD_Connection *connection)
+{
+	return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
+		->socket_context;
+}
+
+static void *on_target(void *cls, const char *target, struct MHD_Connection *connection)
+{
+	struct conn *c = conn_of(connection);
+
+	if (c)
+		repeat_begin(&c->repeat, target ?: "");
+	return NULL;
+}
+
 static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, const char *path,
 				  const char *method, const char *version, const char *data,
 				  size_t *data_len, void **request_cls)
 {
 	struct server *s = cls;
-	struct conn *c = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
-				 ->socket_context;
+	struct conn *c = conn_of(connection);
 	struct exchange *x = *request_cls;
 
 	if (!x) {
@@ -468,7 +486,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
 		x->q.login = &x->login;
 		x->q.is_head = !strcmp(method, "HEAD");
 		x->q.is_http_1_1 = !strcmp(version, MHD_HTTP_VERSION_1_1);
-		conns_touch(&s->conns, c, false);
+		conn_touch(c, false);
 		/* If a request with a long body is rejected, respond immediately, which closes the
 		 * connection. A short body is read first, so the connection stays open. */
 		if (!begin(s, x, c, method, path) && guard_is_long(&x->q))
@@ -476,13 +494,13 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
 		return MHD_YES;
 	}
 	if (*data_len) {
-		conns_touch(&s->conns, c, false);
+		conn_touch(c, false);
 		if (!take_body(s, x, data, *data_len))
 			return MHD_NO;
 		*data_len = 0;
 		return MHD_YES;
 	}
-	conns_touch(&s->conns, c, true);
+	conn_touch(c, true);
 	return x->is_answered || x->login.is_revoked ? MHD_NO : answer(s, x);
 }
 
@@ -491,15 +509,17 @@ static void on_completed(void *cls, struct MHD_Connection *connection, void **re
 {
 	struct server *s = cls;
 	struct exchange *x = *request_cls;
+	struct conn *c = conn_of(connection);
 
-	conns_touch(&s->conns,
-		    MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
-			    ->socket_context,
-		    false);
+	conn_touch(c, false);
 	if (!x)
 		return;
 	shares_give_back(&s->body_bytes, shares_uid(x->q.user), x->reserved);
 	budget_charge(x->q.http->budget, shares_uid(x->q.user), x->q.charged, 0);
+	/* The library has sent the response, and keeps the request's headers until this returns. */
+	if (c && how == MHD_REQUEST_TERMINATED_COMPLETED_OK &&
+	    repeat_end(&c->repeat, &x->q, x->is_published))
+		repeat_resume(&c->repeat, lane_serve(&s->lanes, &x->q, &c->repeat.head));
 	logins_end(s->http->logins, &x->login);
 	buf_fini(&x->q.body);
 	encoding_free(x->decoder);
@@ -588,8 +608,9 @@ static struct MHD_Daemon *start_daemon(struct server *s, const struct program_op
 	return MHD_start_daemon(
 		flags, 0, NULL, NULL, on_request, s, MHD_OPTION_EXTERNAL_LOGGER, on_log, s,
 		MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_NOTIFY_CONNECTION, on_connection, s,
-		MHD_OPTION_NOTIFY_COMPLETED, on_completed, s, MHD_OPTION_UNESCAPE_CALLBACK,
-		on_unescape, s, MHD_OPTION_CONNECTION_LIMIT, s->conns.max + HTTP_CONNECTIONS_OVER,
+		MHD_OPTION_URI_LOG_CALLBACK, on_target, s, MHD_OPTION_NOTIFY_COMPLETED,
+		on_completed, s, MHD_OPTION_UNESCAPE_CALLBACK, on_unescape, s,
+		MHD_OPTION_CONNECTION_LIMIT, s->conns.max + HTTP_CONNECTIONS_OVER,
 		MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_POOL_BYTES,
 		MHD_OPTION_THREAD_STACK_SIZE, (size_t)HTTP_STACK_BYTES,
 		MHD_OPTION_CONNECTION_TIMEOUT, 0U, MHD_OPTION_ARRAY,
@@ -623,6 +644,7 @@ struct server *server_start(struct http *http, const struct program_options *o,
 	}
 	http->idle_ms = idle_timeout_ms;
 	s->http = http;
+	lanes_init(&s->lanes, s->admission);
 	shares_init(&s->body_bytes);
 	conns_init(&s->conns, o->connections_max ? o->connections_max : HTTP_CONNECTIONS_MAX,
 		   http->logins, idle_timeout_ms);
@@ -634,6 +656,7 @@ struct server *server_start(struct http *http, const struct program_options *o,
 
 void server_tick(struct server *s)
 {
+	lanes_tick(&s->lanes);
 	conns_tick(&s->conns);
 }
 
@@ -642,6 +665,7 @@ void server_stop(struct server *s)
 	thin_clients_await_end();
 	if (s->daemon)
 		MHD_stop_daemon(s->daemon);
+	lanes_fini(&s->lanes);
 	admission_free(s->admission);
 	free(s);
 }

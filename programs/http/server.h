@@ -4,7 +4,9 @@
  *
  * Each connection has a thread that parses the request, blocks in the mount and responds. Handlers
  * are therefore straight-line code, and a slow client or call delays only its own connection. With
- * the library's thread pool, each handler would have to be split wherever it blocks.
+ * the library's thread pool, each handler would have to be split wherever it blocks. Small appends
+ * (lane.h) and event streams (broadcast.h) are too frequent for a wakeup each, so their threads
+ * lend the socket to one that serves many.
  *
  * server_tick() closes idle connections. The library's own timeout is disabled because it
  * busy-waits during the last second.
