@@ -58,6 +58,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->feed_queues);
 	list_init(&all->replicas_changed);
 	list_init(&all->late);
+	list_init(&all->updates);
 	list_init(&all->unsure);
 	list_init(&all->trimmings);
 	list_init(&all->fars);

@@ -422,6 +422,10 @@ void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, si
 void parts_replica_step(struct parts *all, int64_t mono_us);
 /* Whether a high watermark update is being delayed briefly, to be sent together with records. */
 bool parts_are_late(const struct parts *all);
+/* When the high watermarks for followers without readers must be sent, or INT64_MAX. */
+int64_t parts_update_deadline(const struct parts *all);
+/* Sends them now. */
+void parts_send_updates(struct parts *all);
 
 /* parts_trim() deletes records from the start of open partitions. It returns 0 when done, or
  * -EINPROGRESS and completes the token later. It fails with -EIO, -ENOSPC or -ENOMEM, and fills in

@@ -263,6 +263,8 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 				       .is_stamped = log->config.log_append_time };
 	pr->part->records_in += h->cnt - stored->cnt;
 	part_once_put(pr->part, h, stored, len);
+	if (h->until == PART_REPLICATED)
+		pr->plain_end = log->next_offset;
 	part_replica_appended(pr->part);
 	return 0;
 }

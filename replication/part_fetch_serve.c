@@ -4,6 +4,13 @@
  * Records are read from the log only when the connection has room for them. The send queue
  * therefore stays short, which bounds its memory and the delay of heartbeats. Until then the
  * follower waits in a queue, in which the partitions take turns.
+ *
+ * Each message costs both brokers a system call and often a wake-up, so two kinds are saved:
+ *
+ * - If only a sync can commit the records, a *patient* response lets the follower acknowledge the
+ *   records and their sync with one fetch.
+ * - A follower without readers does not need a new high watermark yet. Its update is *deferred*
+ *   until this broker sends records of any partition, or the follower fetches for a reader.
  */
 #include "replication/part_replica.h"
 
@@ -23,6 +30,10 @@
  * LINGER_RETRY has its full length. The others end with the round. */
 #define LINGER_MISSES 8U
 #define LINGER_RETRY 16U
+/* The longest that an update is deferred. */
+#define DEFER_MS 20
+/* A follower acknowledges a larger response at once, so that the next one overlaps its sync. */
+#define PATIENT_BYTES (256U * KIB)
 /* The limits on the responses to queued followers in one round, so that requests do not wait. */
 #define ROUND_TURNS 512U
 #define ROUND_BYTES (2U * MIB)
@@ -271,6 +282,38 @@ static bool may_respond(const struct part_replica *pr, unsigned i)
 		!events->is_relayed(events->ctx, to->fetch.node));
 }
 
+/* Whether nothing but the high watermark is new for this follower. */
+static bool is_mere_update(const struct part_replica *pr, unsigned i)
+{
+	struct replica_fetch f = next_fetch(&pr->followers[i]);
+
+	return pr->part->log->start_offset <= pr->followers[i].told_start && f.watermark >= 0 &&
+	       replica_is_beside(&pr->r, &f);
+}
+
+/* Defers the response that is due, if that is possible. */
+static bool defer(struct part_replica *pr, unsigned i)
+{
+	struct parts *all = all_of(pr);
+
+	if (!pr->followers[i].fetch.is_unread || all->sends_updates || !is_mere_update(pr, i))
+		return false;
+	if (list_is_empty(&all->updates))
+		all->updates_due_ms = all->mono_ms + DEFER_MS;
+	list_set(&all->updates, &pr->deferred, true);
+	return true;
+}
+
+/* Whether nobody waits to learn that the follower has these records before they are synced. */
+static bool is_patient(const struct part_replica *pr, unsigned i, size_t len)
+{
+	const struct follower *to = &pr->followers[i];
+
+	return len && len <= PATIENT_BYTES && pr->r.syncs && pr->r.set.v[i].in_sync &&
+	       pr->plain_end <= to->fetch.end && all_of(pr)->exported.next == pr->r.end &&
+	       flights_may_be_patient(&to->flights);
+}
+
 static void await_fetch(struct follower *to)
 {
 	to->is_waiting = false;
@@ -278,13 +321,14 @@ static void await_fetch(struct follower *to)
 	dequeue(to);
 }
 
-static int put_flight(struct part_replica *pr, struct follower *to)
+static int put_flight(struct part_replica *pr, struct follower *to, const struct replica_answer *a)
 {
 	struct parts *all = all_of(pr);
 	struct flight f = { .end = all->exported.next,
 			    .last_epoch = -1,
 			    .len = (uint32_t)all->batches.len,
-			    .sent_us = all->mono_us };
+			    .sent_us = all->mono_us,
+			    .is_patient = a->is_patient };
 	int r = 0;
 
 	/* After an export without batches, the follower's log ends in a gap, which has no epoch. */
@@ -308,7 +352,7 @@ static void on_responded(struct part_replica *pr, unsigned i, const struct repli
 	if (!flights_last(&to->flights))
 		to->told_ms = all_of(pr)->mono_ms;
 	/* The fetch after a truncation or a restart of the log cannot be predicted. */
-	if (a->is_cut || (a->end < a->start && !a->is_beside) || (len && put_flight(pr, to)))
+	if (a->is_cut || (a->end < a->start && !a->is_beside) || (len && put_flight(pr, to, a)))
 		await_fetch(to);
 	else if (len && may_respond(pr, i))
 		enqueue(pr, i);
@@ -359,6 +403,7 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 	}
 	a->is_beside = !a->is_cut && (f.watermark >= 0 || !replica_is_fed(&pr->r, &f)) &&
 		       replica_is_beside(&pr->r, &f);
+	a->is_patient = is_patient(pr, i, len);
 	all->events.give(all->events.ctx, pr->part, f.node, a,
 			 with_senders.len ? with_senders.data : all->batches.data,
 			 with_senders.len ?: len);
@@ -402,7 +447,7 @@ static void serve_fetch(struct part_replica *pr, unsigned i, bool has_turn)
 	to->is_matched = !a.is_cut;
 	if (a.is_cut)
 		flights_clear(&to->flights);
-	if (a.is_cut || may_respond(pr, i))
+	if (a.is_cut || (may_respond(pr, i) && !defer(pr, i)))
 		respond(pr, i, &a, has_turn);
 }
 
@@ -538,10 +583,8 @@ bool part_feed_is_idle(const struct part_replica *pr)
 static bool may_delay(struct part_replica *pr, unsigned i)
 {
 	struct parts *all = all_of(pr);
-	struct replica_fetch f = next_fetch(&pr->followers[i]);
 
-	if (pr->part->log->start_offset > pr->followers[i].told_start || f.watermark < 0 ||
-	    !replica_is_beside(&pr->r, &f))
+	if (!is_mere_update(pr, i))
 		return false;
 	if (list_is_empty(&pr->late)) {
 		pr->late_us = all->mono_us;
@@ -560,7 +603,7 @@ void part_feed_step(struct part_replica *pr)
 
 	prompt(pr);
 	for (unsigned i = 0; i < pr->r.set.cnt && !pr->is_cold; i++) {
-		if (!may_respond(pr, i))
+		if (!may_respond(pr, i) || defer(pr, i))
 			continue;
 		if (may_delay(pr, i))
 			is_late = true;
@@ -573,4 +616,25 @@ void part_feed_step(struct part_replica *pr)
 	}
 	if (replica_propose(&pr->r, all->mono_ms, &change))
 		all->events.propose(all->events.ctx, pr->part, &change);
+}
+
+int64_t parts_update_deadline(const struct parts *all)
+{
+	return list_is_empty(&all->updates) ? INT64_MAX : all->updates_due_ms;
+}
+
+void parts_send_updates(struct parts *all)
+{
+	all->sends_updates = true;
+	LIST_FOREACH_SAFE(pos, tmp, &all->updates) {
+		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, deferred);
+
+		list_remove(pos);
+		if (!pr->part->log || !replica_leads(&pr->r))
+			continue;
+		for (unsigned i = 0; i < pr->r.set.cnt; i++)
+			if (may_respond(pr, i) && is_mere_update(pr, i))
+				serve_fetch(pr, i, false);
+	}
+	all->sends_updates = false;
 }

@@ -90,6 +90,7 @@ int part_check_end(struct be_partition *p)
 	if (!pr->is_end_awaited)
 		pr->awaited_since = all->tended_cnt;
 	pr->is_end_awaited = true;
+	part_replica_on_reader(pr);
 	if (pr->is_given_up || part_state(p) != PART_ONLINE ||
 	    !replica_set_can_commit(&pr->r.set) || has_timed_out(all, pr->awaited_since))
 		return -EHOSTUNREACH;
@@ -207,9 +208,11 @@ int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
 		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, unsure);
 		const struct replica *r = &pr->r;
 
-		if (is_covered(pr, t, is_status))
-			add_wait(all, q, &pr->askings,
-				 replica_leads(r) ? MAX(r->elected_end, r->promised) : r->end);
+		if (!is_covered(pr, t, is_status))
+			continue;
+		add_wait(all, q, &pr->askings,
+			 replica_leads(r) ? MAX(r->elected_end, r->promised) : r->end);
+		part_replica_on_reader(pr);
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &all->unsynced) {
 		struct part_flush *f = LIST_ENTRY(pos, struct part_flush, unsynced);

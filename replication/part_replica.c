@@ -14,6 +14,8 @@
 
 /* While a partition has no leader, its log end is reported to the controller at this interval. */
 #define REPORT_MS 500
+/* A follower gets each high watermark at once for this long after it has had a reader. */
+#define READ_MS 10000
 /* The size of part_replica.ends. */
 #define END_CNT 32U
 
@@ -121,6 +123,7 @@ bool part_replica_acknowledge(struct part_replica *pr, enum part_until until, in
 		return false;
 	if (until != PART_REPLICATED)
 		return until < PART_COMMITTED || pr->r.watermark >= end;
+	pr->plain_end = MAX(pr->plain_end, end);
 	if (!replica_promise(&pr->r, end))
 		return false;
 	part_sure_look(pr, false);
@@ -196,6 +199,31 @@ static bool is_ready_to_fetch(struct part_replica *pr)
 	return !part_is_backlogged(pr->part) && part_prefetch_last_epoch(pr);
 }
 
+/* A reader that this misses sees new records a little later, or calls part_replica_on_reader().
+ * Tiering counts as a reader, because it repairs objects only from a replica that is up to date. */
+static bool is_unread(struct part_replica *pr)
+{
+	const struct be_partition *p = pr->part;
+
+	if (p->bytes_out != pr->read_bytes || !list_is_empty(&p->waiting) ||
+	    !list_is_empty(&p->feeds) || !list_is_empty(&p->fetchers) ||
+	    !list_is_empty(&pr->lookings) || p->key_watches || p->topic->queues ||
+	    p->topic->internal || p->topic->tiering)
+		pr->read_ms = all_of(pr)->mono_ms;
+	pr->read_bytes = p->bytes_out;
+	return all_of(pr)->mono_ms - pr->read_ms >= READ_MS;
+}
+
+void part_replica_on_reader(struct part_replica *pr)
+{
+	pr->read_ms = all_of(pr)->mono_ms;
+	if (!pr->told_unread)
+		return;
+	pr->told_unread = false;
+	pr->asked_ms = INT64_MIN;
+	part_replica_touch(pr);
+}
+
 static void send_fetch(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
@@ -214,6 +242,7 @@ static void send_fetch(struct part_replica *pr)
 	if (part_is_orphaned_copy(pr))
 		f.stable = 0;
 	pr->told_full = f.is_full;
+	pr->told_unread = f.is_unread = is_unread(pr);
 	all->events.ask(all->events.ctx, pr->part, pr->r.set.leader, &f);
 }
 
@@ -408,6 +437,15 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 	return r || pr->part->topic->tiering ? r : part_replica_raise_start(pr, a->start);
 }
 
+/* Whether on_synced() will send the next fetch, which then acknowledges the records as well. */
+static bool defers_fetch(struct part_replica *pr, const struct replica_answer *a)
+{
+	if (!a->is_patient || pr->is_far_behind || !replica_wants_sync(&pr->r))
+		return false;
+	begin_sync(pr);
+	return pr->is_syncing;
+}
+
 void part_on_records(struct be_partition *p, uint32_t node, const struct replica_answer *a,
 		     const void *data, size_t len)
 {
@@ -444,7 +482,7 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 		part_report_log(pr);
 	if (!store_is_start_saved(all_of(pr)->store, p->log))
 		pr->asked_ms = INT64_MIN;
-	else if (!a->is_beside)
+	else if (!a->is_beside && !defers_fetch(pr, a))
 		send_fetch(pr);
 	/* The leader may have requested a sync. */
 	part_replica_touch(pr);
@@ -595,7 +633,7 @@ struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnati
 		return NULL;
 	pr->part = p;
 	pr->asked_ms = INT64_MIN;
-	pr->full_ms = INT64_MIN / 2;
+	pr->full_ms = pr->read_ms = INT64_MIN / 2;
 	pr->matched_epoch = -1;
 	pr->cut_offset = INT64_MAX;
 	list_init(&pr->hosted);
@@ -605,6 +643,7 @@ struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnati
 	list_init(&pr->sendings);
 	list_init(&pr->answers_due);
 	list_init(&pr->late);
+	list_init(&pr->deferred);
 	list_init(&pr->unsure);
 	list_init(&pr->askings);
 	list_init(&pr->lookings);
@@ -731,6 +770,7 @@ void part_replica_free(struct part_replica *pr, int err)
 	list_remove(&pr->tended);
 	list_remove(&pr->changed);
 	list_remove(&pr->late);
+	list_remove(&pr->deferred);
 	while (!list_is_empty(&pr->trims))
 		list_remove(pr->trims.next);
 	part_feed_end(pr);

@@ -78,7 +78,13 @@ struct part_replica {
 	struct list late;	    /* all->late: a high watermark update is being delayed */
 	int64_t late_us;	    /* when that delay began */
 	unsigned linger_misses;	    /* the delays in a row during which no records arrived */
-	int told_err;		    /* the last logged error of appending fetched records, or 0 */
+	struct list deferred; /* all->updates: an update for followers without readers waits */
+	int64_t plain_end; /* leader: the end of the last append that waits for PART_REPLICATED */
+	/* Follower: when it last had a reader, and part.bytes_out at that time. */
+	int64_t read_ms;
+	uint64_t read_bytes;
+	bool told_unread; /* the last fetch reported no readers */
+	int told_err;	  /* the last logged error of appending fetched records, or 0 */
 	/* Follower: the time of the last fetch (INT64_MIN: fetch now), and of the last log end
 	 * report. */
 	int64_t asked_ms, claimed_ms;
@@ -486,5 +492,8 @@ MUST_CHECK int part_far_look(struct be_partition *p, enum look_what what, const 
 
 /* Tells the replica the offsets of its log. */
 void part_report_log(struct part_replica *pr);
+
+/* A reader needs the high watermark, so a follower asks for any update that is being deferred. */
+void part_replica_on_reader(struct part_replica *pr);
 
 #endif

@@ -125,6 +125,8 @@ bool parts_are_late(const struct parts *all)
 
 void parts_replica_step(struct parts *all, int64_t mono_us)
 {
+	const uint64_t out_bytes = all->copies.out_bytes;
+
 	all->mono_ms = mono_us / 1000;
 	all->mono_us = mono_us;
 	LIST_FOREACH(pos, &all->late)
@@ -138,6 +140,9 @@ void parts_replica_step(struct parts *all, int64_t mono_us)
 	while (!list_is_empty(&all->replicas_due))
 		process(&all->replicas_due);
 	parts_feed_step(all);
+	/* The updates then share the packets of the records. */
+	if (all->copies.out_bytes != out_bytes || all->mono_ms >= parts_update_deadline(all))
+		parts_send_updates(all);
 	part_far_step(all);
 	parts_confirm_step(all);
 }

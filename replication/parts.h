@@ -64,6 +64,10 @@ struct parts {
 	bool is_full;		      /* the disk, as of that check */
 	struct list replicas_changed; /* their leaders may not have seen the new metadata */
 	struct list late;
+	/* Leaders whose updates wait for other traffic (part_fetch_serve.c), at most until then. */
+	struct list updates;
+	int64_t updates_due_ms;
+	bool sends_updates;	 /* parts_send_updates() is running */
 	struct list feed_queues; /* part_fetch_serve.c */
 	struct list unsure; /* for part_read_barrier.c: replicas whose high watermark may lag */
 	uint64_t replica_serial; /* of the newest replica */

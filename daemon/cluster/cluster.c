@@ -770,7 +770,7 @@ int64_t cluster_deadline(const struct cluster *c)
 	    plan_is_computing(&c->dry_run.planning))
 		return c->mono_ms;
 
-	due = MIN(due, links_deadline(c));
+	due = MIN(MIN(due, links_deadline(c)), parts_update_deadline(c->host->parts));
 	return MIN(due, c->mono_ms + c->o->config.session_timeout_ms / SESSION_SHARE);
 }
 
@@ -778,6 +778,7 @@ void cluster_leave(struct cluster *c)
 {
 	if (!c->host || !c->host->meta)
 		return;
+	parts_send_updates(c->host->parts);
 	send_heartbeat(c, true);
 	net_step(c->net, c->mono_ms);
 	net_hang_up(c->net);

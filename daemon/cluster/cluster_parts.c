@@ -32,12 +32,19 @@ static const struct wire_partition *address_of(struct cluster *c, const struct b
 	return &c->out_part;
 }
 
+static bool is_quiet(const struct cluster *c)
+{
+	return metadata_version(host_metadata(c->host)) >= SINCE_QUIET_REPLICATION;
+}
+
 static void send_fetch(void *ctx, struct be_partition *p, uint32_t node,
 		       const struct replica_fetch *f)
 {
 	struct cluster *c = cluster_of(ctx);
+	struct replica_fetch sent = *f;
 
-	wire_put_fetch(&c->out, address_of(c, p), f);
+	sent.is_unread &= is_quiet(c);
+	wire_put_fetch(&c->out, address_of(c, p), &sent);
 	cluster_send(c, node);
 }
 
@@ -52,8 +59,10 @@ static void send_records(void *ctx, struct be_partition *p, uint32_t node,
 			 const struct replica_answer *a, const void *batches, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
+	struct replica_answer sent = *a;
 
-	wire_put_records(&c->out, address_of(c, p), a);
+	sent.is_patient &= is_quiet(c);
+	wire_put_records(&c->out, address_of(c, p), &sent);
 	compress_send(c, node, batches, len,
 		      compress_is_wanted(c, node, len) && is_plain(batches, len));
 }

@@ -5,6 +5,8 @@
 #include <errno.h>
 
 enum { FINALIZE_AUTO = 1, FINALIZE_MANUAL };
+enum { FETCH_UNREAD = 1 };
+enum { RECORDS_BESIDE = 1, RECORDS_PATIENT = 2 };
 
 void wire_put_state(struct buf *b, const struct wire_state *s)
 {
@@ -200,6 +202,8 @@ void wire_put_fetch(struct buf *b, const struct wire_partition *p, const struct 
 	buf_put_le64(b, (uint64_t)f->watermark);
 	/* A full disk is encoded as a negative value. */
 	buf_put_le64(b, (uint64_t)(f->is_full ? ~f->want_stable : f->want_stable));
+	if (f->is_unread)
+		buf_put_u8(b, FETCH_UNREAD);
 }
 
 static void get_fetch(struct cursor *c, struct replica_fetch *ret)
@@ -215,7 +219,9 @@ static void get_fetch(struct cursor *c, struct replica_fetch *ret)
 	ret->is_full = ret->want_stable < 0;
 	if (ret->is_full)
 		ret->want_stable = ~ret->want_stable;
-	if (ret->end < 0 || ret->stable < 0 || ret->watermark < -1)
+	ret->is_unread = cur_left(c);
+	if (ret->end < 0 || ret->stable < 0 || ret->watermark < -1 ||
+	    (ret->is_unread && cur_get_u8(c) != FETCH_UNREAD))
 		c->err = -EBADMSG;
 }
 
@@ -227,7 +233,7 @@ void wire_put_records(struct buf *b, const struct wire_partition *p, const struc
 	buf_put_le64(b, (uint64_t)a->end);
 	buf_put_le32(b, (uint32_t)a->last_epoch);
 	buf_put_u8(b, a->is_cut);
-	buf_put_u8(b, a->is_beside);
+	buf_put_u8(b, (a->is_beside ? RECORDS_BESIDE : 0) | (a->is_patient ? RECORDS_PATIENT : 0));
 	buf_put_le32(b, (uint32_t)a->cut_epoch);
 	buf_put_le64(b, (uint64_t)a->cut_end);
 	buf_put_le64(b, (uint64_t)a->watermark);
@@ -238,11 +244,15 @@ void wire_put_records(struct buf *b, const struct wire_partition *p, const struc
 
 static void get_answer(struct cursor *c, struct replica_answer *ret)
 {
+	uint8_t flags;
+
 	ret->epoch = (int32_t)cur_get_le32(c);
 	ret->end = (int64_t)cur_get_le64(c);
 	ret->last_epoch = (int32_t)cur_get_le32(c);
 	ret->is_cut = cur_get_u8(c);
-	ret->is_beside = cur_get_u8(c);
+	flags = cur_get_u8(c);
+	ret->is_beside = flags & RECORDS_BESIDE;
+	ret->is_patient = flags & RECORDS_PATIENT;
 	ret->cut_epoch = (int32_t)cur_get_le32(c);
 	ret->cut_end = (int64_t)cur_get_le64(c);
 	ret->watermark = (int64_t)cur_get_le64(c);

@@ -39,7 +39,7 @@ bool flights_have_room(const struct flights *s)
 {
 	size_t window = MAX((size_t)s->round_trip_us * BYTES_PER_US, (size_t)BYTES_MIN);
 
-	if (!count(s))
+	if (!count(s) || flights_last(s)->is_patient)
 		return true;
 	/* Forgotten responses may still arrive. Each of their fetches would cause a whole window of
 	 * duplicates, if the leader did not start with a single response. */
@@ -49,10 +49,16 @@ bool flights_have_room(const struct flights *s)
 	return s->round_trip_us >= NEAR_US || flights_last(s)->end < s->progress_end;
 }
 
+bool flights_may_be_patient(const struct flights *s)
+{
+	return !count(s) && s->is_confirmed;
+}
+
 int flights_put(struct flights *s, int64_t from, const struct flight *f, int64_t log_end)
 {
 	PRE(flights_have_room(s) && from < f->end && f->end <= log_end);
 	ERGO(count(s), flights_last(s)->end == from);
+	ERGO(f->is_patient, flights_may_be_patient(s));
 	if (!count(s)) {
 		s->from = from;
 		s->progress_us = f->sent_us;
@@ -71,8 +77,9 @@ static void acknowledge(struct flights *s, size_t cnt, int64_t now_us)
 {
 	int64_t round_trip_us = now_us - at(s, cnt - 1)->sent_us;
 
-	if (!s->is_confirmed || round_trip_us <= s->round_trip_us ||
-	    now_us - s->measured_us >= MEASURED_US) {
+	/* The time of a patient response includes a sync. */
+	if (!at(s, cnt - 1)->is_patient && (!s->is_confirmed || round_trip_us <= s->round_trip_us ||
+					    now_us - s->measured_us >= MEASURED_US)) {
 		s->round_trip_us = round_trip_us;
 		s->measured_us = now_us;
 	}

@@ -21,6 +21,7 @@ struct flight {
 	int32_t last_epoch;
 	uint32_t len;
 	int64_t sent_us;
+	bool is_patient; /* the follower acknowledges it only after its sync; see replica_answer */
 };
 
 /* Starts zeroed. */
@@ -41,6 +42,8 @@ void flights_clear(struct flights *s);
 const struct flight *flights_last(const struct flights *s);
 /* Whether another response may be sent now. If not, the next acknowledgment may allow it. */
 bool flights_have_room(const struct flights *s);
+/* Whether a response may be patient. Only the oldest one can be, and it delays no later one. */
+bool flights_may_be_patient(const struct flights *s);
 /* Adds a response that starts at the offset `from`. Can fail with -ENOMEM. */
 MUST_CHECK int flights_put(struct flights *s, int64_t from, const struct flight *f,
 			   int64_t log_end);

@@ -71,6 +71,7 @@ struct replica_fetch {
 	int64_t watermark;
 	int64_t want_stable; /* the highest sync request that the follower has seen */
 	bool is_full;	     /* the follower's disk is full */
+	bool is_unread;	     /* it has no readers, so its high watermark may lag */
 };
 
 /* The leader's response to a fetch. */
@@ -87,6 +88,7 @@ struct replica_answer {
 	uint64_t start_pos;  /* the position of start, filled in by the caller */
 	int64_t want_stable; /* a client waits for a sync up to here; 0: none */
 	bool is_beside;	     /* only an update: the fetch stays pending and must not be resent */
+	bool is_patient;     /* the next fetch may wait until the records are synced */
 };
 
 /* A leader's proposal to change the ISR or to transfer leadership. It takes effect if the epoch and

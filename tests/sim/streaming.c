@@ -171,6 +171,55 @@ static void compression_keeps_the_order(struct program *p)
 	end(p);
 }
 
+/* The followers have no readers, and the writer does not wait for them. */
+static void an_append_takes_two_messages_per_follower(struct program *p)
+{
+	struct simcluster *c = p->c;
+	const unsigned cnt = 50;
+	uint64_t sent;
+
+	begin(p, 1, 0);
+	simnet_set_links(c->fleet.net, 100, 0);
+	program_sleep(p, 11000000);
+	sent = counts(c).sent;
+	for (unsigned i = 1; i <= cnt; i++) {
+		write_lines(p, 0, 1, 10);
+		while (committed(c, 0) <= i)
+			program_sleep(p, 100);
+	}
+	MUST(p, counts(c).sent - sent < 5 * cnt);
+	end(p);
+}
+
+static int64_t watermark_on(struct simcluster *c, unsigned broker)
+{
+	return host_topic_find(cluster_of(c, broker)->host, "bulk")->parts[0]->replica->r.watermark;
+}
+
+static void only_a_reader_hurries_the_high_watermark(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned reader, other;
+	int64_t began_us;
+
+	begin(p, 1, 0);
+	simnet_set_links(c->fleet.net, 100, 0);
+	reader = (script_leader(c, "bulk", 0) + 1) % c->cnt;
+	other = (reader + 1) % c->cnt;
+	program_sleep(p, 11000000);
+	write_lines(p, 0, 1, 10);
+	while (committed(c, 0) < 2)
+		program_sleep(p, 100);
+	began_us = c->fleet.now_us;
+	MUST(p, !program_open(p, &c->fleet.v[reader], "bulk", "0", O_RDONLY));
+	MUST(p, program_size(p) == 20);
+	program_close(p);
+	MUST(p, c->fleet.now_us - began_us < 5000 && watermark_on(c, other) == 1);
+	UNTIL(p, watermark_on(c, other) == 2);
+	MUST(p, c->fleet.now_us - began_us < 100000);
+	end(p);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct script all[] = {
@@ -179,6 +228,10 @@ int main(int argc, char **argv)
 		{ "heartbeats_pass_on_a_full_link", heartbeats_pass_on_a_full_link, 3 },
 		{ "a_waiting_partition_is_deleted", a_waiting_partition_is_deleted, 3 },
 		{ "compression_keeps_the_order", compression_keeps_the_order, 3 },
+		{ "an_append_takes_two_messages_per_follower",
+		  an_append_takes_two_messages_per_follower, 3 },
+		{ "only_a_reader_hurries_the_high_watermark",
+		  only_a_reader_hurries_the_high_watermark, 3 },
 	};
 
 	return script_main(argc, argv, all, ARRAY_CNT(all), NULL);

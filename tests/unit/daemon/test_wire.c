@@ -370,6 +370,15 @@ static void test_a_fetch(void **state)
 	get_whole();
 	assert_int_equal(got.fetch.want_stable, 8);
 	assert_true(got.fetch.is_full);
+	assert_false(got.fetch.is_unread);
+
+	f.is_unread = true;
+	buf_reset(&b);
+	wire_put_fetch(&b, &part, &f);
+	assert_int_equal(wire_get(b.data, b.len, &got), 0);
+	assert_true(got.fetch.is_unread);
+	b.data[b.len - 1] = 2;
+	assert_int_equal(wire_get(b.data, b.len, &got), -EBADMSG);
 }
 
 static void test_its_answer(void **state)
@@ -379,6 +388,7 @@ static void test_its_answer(void **state)
 				    .last_epoch = 3,
 				    .is_cut = true,
 				    .is_beside = true,
+				    .is_patient = true,
 				    .cut_epoch = -1,
 				    .cut_end = 4,
 				    .watermark = -1,
@@ -400,6 +410,7 @@ static void test_its_answer(void **state)
 	assert_int_equal(got.answer.last_epoch, 3);
 	assert_true(got.answer.is_cut);
 	assert_true(got.answer.is_beside);
+	assert_true(got.answer.is_patient);
 	assert_int_equal(got.answer.cut_epoch, -1);
 	assert_int_equal(got.answer.cut_end, 4);
 	assert_int_equal(got.answer.watermark, -1);
