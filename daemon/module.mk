@@ -165,7 +165,7 @@ daemon/tiering/backup_CHECKS := tier_restore backup_* tier_restore_histories \
 FOLDERS += daemon/process
 daemon/process_SRC := covered.c gateway_process.c listener.c loop.c mirror_process.c mount.c \
 	notifier.c notify.c paths.c polling.c round.c sent_files.c supervisor.c io_threads.c \
-	output_job.c signals.c thin_mount.c
+	output_job.c signals.c thin_mount.c wake_set.c
 daemon/process_USES := lib/quota lib/protocol lib/io programs/bucket/client lib/net fusefs daemon \
 	programs/client replication/part_cursor.h programs/mirror/core programs/bridge \
 	programs/cli programs/offline

@@ -188,6 +188,11 @@ void cluster_use_sender(struct cluster *c, struct sender_pool *sender)
 	tcp_use_sender(c->net, sender);
 }
 
+void cluster_on_no_input(struct cluster *c)
+{
+	tcp_on_no_input(c->net, host_mono_us() / 1000);
+}
+
 int cluster_fd(const struct cluster *c)
 {
 	return net_fd(c->net);

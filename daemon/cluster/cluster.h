@@ -50,6 +50,8 @@ void cluster_leave(struct cluster *c);
 /* See tcp_use_sender(). The network must be the real one. */
 struct sender_pool;
 void cluster_use_sender(struct cluster *c, struct sender_pool *sender);
+/* See tcp_on_no_input(). */
+void cluster_on_no_input(struct cluster *c);
 
 /* Call at a data directory's first registration. If this node ID is in an ISR, it was with a
  * previous directory, so that replica is blank. Blocks to record this in a small file. */

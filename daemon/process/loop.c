@@ -3,7 +3,7 @@
  *
  * The thread that owns the mount owns everything. It reads /dev/fuse without waiting, spins a
  * little while requests keep coming (one thread that spins a little beats many that
- * sleep), and sleeps in poll on the mount, the disk's finished requests, and signals.
+ * sleep), and sleeps in epoll on the mount, the disk's finished requests, and signals.
  */
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/cluster_stop.h"
@@ -32,6 +32,7 @@
 #include "programs/client/cgroup.h"
 #include "programs/offline/standalone.h"
 
+#include "daemon/process/wake_set.h"
 #include "lib/base/clock.h"
 #include "lib/base/log.h"
 
@@ -84,6 +85,8 @@ struct server {
 	bool is_serving, is_stopping;
 	struct cluster *cluster; /* NULL: this broker is alone */
 	int signal_fd;
+	struct wake_set wakes;
+	bool is_mount_idle; /* the sleep that has just ended found no request of the kernel */
 	struct round round;
 	struct mirror_processes mirrors;
 	struct notifier notifier;
@@ -348,6 +351,23 @@ static int open_mount(struct server *s, const struct broker_options *o)
 	return r;
 }
 
+static int open_wakes(struct server *s)
+{
+	const int fds[] = { [WAKE_MOUNT] = s->session ? session_fd(s->session) : -1,
+			    [WAKE_DISK] = io_disk_event_fd(s->disk),
+			    [WAKE_SIGNAL] = s->signal_fd,
+			    [WAKE_SOCKET] = s->listener ? listener_fd(s->listener) : -1,
+			    [WAKE_CLUSTER] = s->cluster ? cluster_fd(s->cluster) : -1,
+			    [WAKE_BUCKET] = bucket_fd(s->broker.host.bucket) };
+	int r = wake_set_open(&s->wakes);
+
+	for (enum wake_source i = 0; !r && i < ARRAY_CNT(fds); i++)
+		r = wake_set_put(&s->wakes, i, fds[i]);
+	if (r)
+		LOG_AT(LOG_ERROR, "broker", r, "cannot create an epoll set");
+	return r;
+}
+
 static int start(struct server *s, const struct broker_options *o)
 {
 	struct store_open_report report = { 0 };
@@ -408,6 +428,8 @@ static int start(struct server *s, const struct broker_options *o)
 		r = io_threads_start(&s->threads, &s->broker.host, s->listener);
 	if (!r && s->mount)
 		r = notifier_init(&s->notifier, &s->fs, s->mount) ?: open_mount(s, o);
+	if (!r)
+		r = open_wakes(s);
 	s->is_serving = !r;
 	mirrors_start(s->broker.host.mirrors, &s->mirrors.transport);
 	return r;
@@ -416,8 +438,9 @@ static int start(struct server *s, const struct broker_options *o)
 static int next_request(void *ctx)
 {
 	struct server *s = ctx;
-	int r = s->session ? session_step(s->session) : 0;
+	int r = s->session && !s->is_mount_idle ? session_step(s->session) : 0;
 
+	s->is_mount_idle = false;
 	/* An error ends the round, and a shutdown needs whole rounds after the mount is gone. */
 	return r == -ENODEV && s->is_stopping ? 0 : r;
 }
@@ -441,27 +464,23 @@ static bool has_finished(void *ctx)
 
 static int sleep_until(struct server *s, int64_t deadline, bool *ret_stop)
 {
-	struct pollfd pfd[] = {
-		{ .fd = s->session ? session_fd(s->session) : -1, .events = POLLIN },
-		{ .fd = io_disk_event_fd(s->disk), .events = POLLIN },
-		{ .fd = s->signal_fd, .events = POLLIN },
-		{ .fd = s->listener ? listener_fd(s->listener) : -1, .events = POLLIN },
-		{ .fd = s->cluster ? cluster_fd(s->cluster) : -1, .events = POLLIN },
-		{ .fd = bucket_fd(s->broker.host.bucket), .events = POLLIN },
-		{ .fd = mirrors_want_input(s->broker.host.mirrors) ? s->mirrors.epoll_fd : -1,
-		  .events = POLLIN }
-	};
 	int64_t left = deadline - host_mono_us() / 1000;
 	struct signalfd_siginfo info;
+	int ready =
+		wake_set_put(&s->wakes, WAKE_MIRRORS,
+			     mirrors_want_input(s->broker.host.mirrors) ? s->mirrors.epoll_fd : -1)
+			?: wake_set_wait(&s->wakes, (int)MAX(MIN(left, 1000), 0));
 
-	if (poll_within_limit(pfd, ARRAY_CNT(pfd), (int)MAX(MIN(left, 1000), 0)) < 0 &&
-	    errno != EINTR)
-		return -errno;
+	if (ready < 0)
+		return ready;
 	mirror_processes_collect(&s->mirrors);
-	s->may_have_input = pfd[3].revents;
-	if (pfd[1].revents)
-		io_disk_ack(s->disk);
-	if (!pfd[2].revents || read(s->signal_fd, &info, sizeof(info)) != sizeof(info))
+	/* The next round skips the system calls that would find nothing. After a busy round, the
+	 * session must still end its last request. */
+	s->is_mount_idle = deadline && !(ready & 1 << WAKE_MOUNT);
+	s->may_have_input = ready & 1 << WAKE_SOCKET;
+	if (s->cluster && !(ready & 1 << WAKE_CLUSTER))
+		cluster_on_no_input(s->cluster);
+	if (!(ready & 1 << WAKE_SIGNAL) || read(s->signal_fd, &info, sizeof(info)) != sizeof(info))
 		return 0;
 	if (info.ssi_signo == SIGNAL_FLUSH) {
 		s->owes_flush |= (pid_t)info.ssi_pid == getppid();
@@ -647,6 +666,7 @@ static int finish(struct server *s, int r)
 {
 	int r2 = 0;
 
+	wake_set_close(&s->wakes);
 	io_threads_stop(&s->threads, s->disk);
 	if (s->is_serving && r != -EIO) {
 		r = stop(s) || (!s->cluster && complete_backup(s)) ? -EIO : r;
@@ -735,7 +755,9 @@ static void leave(struct server *s)
 
 int cmd_broker(const struct broker_options *o)
 {
-	struct server s = { .signal_fd = -1, .memory_bytes = cgroup_usable_memory() };
+	struct server s = { .signal_fd = -1,
+			    .wakes.epoll_fd = -1,
+			    .memory_bytes = cgroup_usable_memory() };
 	int64_t began = host_mono_us();
 	int r;
 

@@ -1,18 +1,6 @@
 #include "daemon/process/polling.h"
 
-#include <errno.h>
-
-int poll_within_limit(struct pollfd *pfd, size_t cnt, int timeout_ms)
-{
-	int r = poll(pfd, cnt, timeout_ms);
-
-	if (r >= 0 || errno != EINVAL)
-		return r;
-	r = poll(pfd, 1, MIN(timeout_ms, 1));
-	for (size_t i = 1; i < cnt && r >= 0; i++)
-		r = poll(&pfd[i], 1, 0);
-	return r;
-}
+#include <poll.h>
 
 void poll_disk_briefly(struct disk *d)
 {

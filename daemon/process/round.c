@@ -21,7 +21,7 @@
 #define SLOW_US 100000
 /* A shorter round without a request is not counted, because the loop spins while it waits. */
 #define IDLE_US 100
-/* Reading the CPU time takes a system call, so a round may start from a reading of this age. */
+/* Reading the CPU time takes a system call, so rounds of this length in all share one reading. */
 #define CPU_AGE_US 1000
 
 static void begin_timing(struct round *r)
@@ -29,9 +29,9 @@ static void begin_timing(struct round *r)
 	r->began = r->step_began = stopwatch_ticks();
 	r->longest = 0;
 	if (r->burst_us &&
-	    r->began - r->cpu_ticks > CPU_AGE_US * r->broker->host.parts->clock.per_us) {
+	    (!r->cpu_us || r->cpu_ticks > CPU_AGE_US * r->broker->host.parts->clock.per_us)) {
 		r->cpu_us = clock_read_us(CLOCK_THREAD_CPUTIME_ID);
-		r->cpu_ticks = r->began;
+		r->cpu_ticks = 0;
 	}
 }
 
@@ -60,6 +60,7 @@ static void end_timing(struct round *r, bool had_requests)
 {
 	uint64_t per_us = r->broker->host.parts->clock.per_us, ticks = r->step_began - r->began;
 
+	r->cpu_ticks += ticks;
 	if (!per_us || (!had_requests && ticks < IDLE_US * per_us))
 		return;
 	histogram_put(&r->broker->rounds, (int64_t)(ticks / per_us));

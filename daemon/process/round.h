@@ -32,7 +32,8 @@ struct round {
 	/* In stopwatch ticks: when this round and its current step began, and its longest step. */
 	uint64_t began, step_began, longest;
 	const char *longest_name;
-	/* The thread's CPU time, and when it was read. Only a loop with burst_us measures it. */
+	/* The thread's CPU time, and the length of the rounds since it was read. Only a loop with
+	 * burst_us measures it. */
 	int64_t cpu_us;
 	uint64_t cpu_ticks;
 };

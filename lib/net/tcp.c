@@ -296,6 +296,11 @@ static void tick(struct tcp *t)
 	}
 }
 
+void tcp_on_no_input(struct net *n, int64_t mono_ms)
+{
+	tcp_of(n)->no_input_ms = mono_ms;
+}
+
 static void tcp_step(struct net *n, int64_t mono_ms)
 {
 	struct tcp *t = tcp_of(n);
@@ -303,7 +308,9 @@ static void tcp_step(struct net *n, int64_t mono_ms)
 	int cnt;
 
 	t->now_ms = mono_ms;
-	cnt = epoll_wait(t->epoll_fd, events, EVENTS_MAX, 0);
+	/* After a long round, timeouts must not fire before the input has been seen. */
+	cnt = t->no_input_ms == mono_ms ? 0 : epoll_wait(t->epoll_fd, events, EVENTS_MAX, 0);
+	t->no_input_ms = 0;
 	for (int i = 0; i < cnt; i++) {
 		if (events[i].data.ptr == t->resolver)
 			names_on_resolved(t);

@@ -24,6 +24,8 @@ MUST_CHECK int tcp_open(const char *listen, const char *certs, const char *name,
 
 /* Sends through these threads from now on. They must outlive the network. */
 void tcp_use_sender(struct net *n, struct sender_pool *sender);
+/* net_fd() was not readable at this time, so a step that follows at once need not ask again. */
+void tcp_on_no_input(struct net *n, int64_t mono_ms);
 /* The listening port. The kernel chooses it if port 0 was requested. */
 uint16_t tcp_port(const struct net *n);
 

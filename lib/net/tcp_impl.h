@@ -106,6 +106,7 @@ struct tcp {
 	struct net net;
 	struct sender_pool *sender;	  /* borrowed, or NULL */
 	int epoll_fd, asker;		  /* owned */
+	int64_t no_input_ms;		  /* of tcp_on_no_input() since the last step, or 0 */
 	int listen_fds[ADDRESS_LIST_MAX]; /* owned */
 	unsigned listen_cnt;
 	struct resolver *resolver; /* owned */

@@ -3,6 +3,7 @@
 #include "daemon/config/commands.h"
 #include "daemon/core/callers/caller.h"
 #include "daemon/process/notifier.h"
+#include "daemon/process/wake_set.h"
 #include "fusefs/session.h"
 #include "lib/io/disk.h"
 
@@ -318,6 +319,35 @@ int poll(struct pollfd *fds, nfds_t cnt, int timeout_ms)
 	if (!hits && timeout_ms > 0 && !m->awake)
 		m->now_us += 1 + (int64_t)(m->rnd >> 40) % timeout_ms * 1000;
 	return hits;
+}
+
+int wake_set_open(struct wake_set *w)
+{
+	return 0;
+}
+
+void wake_set_close(struct wake_set *w)
+{
+}
+
+int wake_set_put(struct wake_set *w, enum wake_source source, int fd)
+{
+	w->fds[source] = fd;
+	return 0;
+}
+
+int wake_set_wait(struct wake_set *w, int timeout_ms)
+{
+	struct pollfd fds[WAKE_SOURCE_CNT];
+	/* Only a fleet knows in advance whether the test has a request. */
+	int ready = mount_now->poll ? 0 : 1 << WAKE_MOUNT;
+
+	for (unsigned i = 0; i < WAKE_SOURCE_CNT; i++)
+		fds[i] = (struct pollfd){ .fd = w->fds[i], .events = POLLIN };
+	poll(fds, WAKE_SOURCE_CNT, timeout_ms);
+	for (unsigned i = 0; i < WAKE_SOURCE_CNT; i++)
+		ready |= fds[i].revents ? 1 << i : 0;
+	return ready;
 }
 
 void simmount_end(struct simmount *m)

@@ -403,6 +403,10 @@ void tcp_use_sender(struct net *n, struct sender_pool *sender)
 	ASSERT(!sender);
 }
 
+void tcp_on_no_input(struct net *n, int64_t mono_ms)
+{
+}
+
 int tcp_open(const char *listen, const char *certs, const char *name, const struct net_self *self,
 	     net_admit_fn *admit, void *admit_ctx, struct net **ret,
 	     char ret_sentence[SENTENCE_MAX])
