@@ -15,6 +15,19 @@
 
 #define TLS_RECORD_MAX 16384U
 
+/* The most that one system call receives for a session. */
+#define AHEAD_MAX (32U * 1024U)
+
+/*
+ * GnuTLS receives the header and the body of each record separately, and then tries once more. It
+ * therefore gets its bytes from this buffer, so that a request normally takes one system call.
+ */
+struct link_reader {
+	struct cursor unread; /* of `bytes`, or of link.ahead */
+	bool is_drained;      /* the socket has nothing more, or must not be read */
+	uint8_t bytes[AHEAD_MAX];
+};
+
 struct tls {
 	gnutls_certificate_credentials_t credentials;
 	gnutls_priority_t priorities;
@@ -70,12 +83,45 @@ bool link_init(struct link *l, int fd, const struct tls *t, const struct entranc
 
 void link_fini(struct link *l)
 {
+	buf_fini(&l->ahead);
 	if (!l->session)
 		return;
 	if (l->is_open)
 		gnutls_bye(l->session, GNUTLS_SHUT_WR);
 	gnutls_deinit(l->session);
 	l->session = NULL;
+}
+
+static ssize_t pull(gnutls_transport_ptr_t ptr, void *data, size_t len)
+{
+	const struct link *l = ptr;
+	struct link_reader *r = l->reader;
+
+	if (r && !cur_left(&r->unread) && !r->is_drained) {
+		ssize_t got = recv(l->fd, r->bytes, sizeof(r->bytes), 0);
+
+		if (got <= 0)
+			return got;
+		r->is_drained = (size_t)got < sizeof(r->bytes);
+		cur_init(&r->unread, r->bytes, (size_t)got);
+	}
+	if (!r || !cur_left(&r->unread)) {
+		errno = EAGAIN;
+		return -1;
+	}
+	len = MIN(len, cur_left(&r->unread));
+	cur_copy(&r->unread, len, data);
+	return (ssize_t)len;
+}
+
+static void start_reading_ahead(struct link *l)
+{
+	gnutls_transport_ptr_t receiver, sender;
+
+	gnutls_transport_get_ptr2(l->session, &receiver, &sender);
+	gnutls_transport_set_ptr2(l->session, l, sender);
+	gnutls_transport_set_pull_function(l->session, pull);
+	l->reads_ahead = true;
 }
 
 int link_handshake(struct link *l, const char **ret_why)
@@ -88,6 +134,8 @@ int link_handshake(struct link *l, const char **ret_why)
 	if (r == GNUTLS_E_AGAIN)
 		return gnutls_record_get_direction(l->session) ? EPOLLOUT : EPOLLIN;
 	l->is_open = !r;
+	if (l->is_open)
+		start_reading_ahead(l);
 	*ret_why = gnutls_strerror(r);
 	/* OpenSSL does not encrypt the alert with which it rejects a certificate. */
 	if (r == GNUTLS_E_DECRYPTION_FAILED)
@@ -120,7 +168,8 @@ bool tls_sha1(const void *data, size_t len, unsigned char ret[TLS_SHA1_LEN])
 
 bool link_has_pending(const struct link *l)
 {
-	return l->session && (l->is_ended || gnutls_record_check_pending(l->session));
+	return l->session &&
+	       (l->is_ended || l->ahead.len || gnutls_record_check_pending(l->session));
 }
 
 static bool must_wait(ssize_t r)
@@ -153,13 +202,33 @@ static ssize_t read_tls(struct link *l, const struct iovec *v, int cnt)
 	return len;
 }
 
+static ssize_t read_ahead(struct link *l, const struct iovec *v, int cnt)
+{
+	struct link_reader reader;
+	struct buf rest = { 0 };
+	ssize_t len;
+
+	reader.is_drained = link_has_pending(l);
+	cur_init(&reader.unread, l->ahead.data, l->ahead.len);
+	l->reader = &reader;
+	len = read_tls(l, v, cnt);
+	l->reader = NULL;
+	if (cur_left(&reader.unread))
+		buf_put(&rest, reader.unread.data + reader.unread.pos, cur_left(&reader.unread));
+	buf_fini(&l->ahead);
+	l->ahead = rest;
+	/* The stream has lost bytes. */
+	l->is_ended |= buf_err(&rest) != 0;
+	return len;
+}
+
 ssize_t link_read(struct link *l, const struct iovec *v, int cnt)
 {
 	struct msghdr m = { .msg_iov = (struct iovec *)v, .msg_iovlen = (size_t)cnt };
 	ssize_t len;
 
 	if (l->session)
-		return read_tls(l, v, cnt);
+		return l->reads_ahead ? read_ahead(l, v, cnt) : read_tls(l, v, cnt);
 	len = recvmsg(l->fd, &m, 0);
 	return len < 0 ? -errno : len;
 }

@@ -3,6 +3,7 @@
 #define TOPICFS_GATEWAY_SECURITY_LINK_H
 
 #include "lib/base/assert.h"
+#include "lib/base/buf.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -29,6 +30,10 @@ struct link {
 	void *session; /* owned; NULL for plaintext */
 	bool is_open;  /* the TLS handshake, if any, has finished */
 	bool is_ended; /* TLS: the next read reports the end */
+	/* Private. Received bytes that GnuTLS has not taken yet, and the read that is running. */
+	struct buf ahead;
+	struct link_reader *reader;
+	bool reads_ahead;
 };
 
 /* t may be NULL if the entrance has no TLS. Both are borrowed. Returns false if there is no memory.
