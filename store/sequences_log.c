@@ -93,15 +93,21 @@ int sequences_cut(struct disk *d, const struct plog *p, int64_t end)
 
 /* ---- Replaying the log ---- */
 
+void store_set_horizon(struct store *s, int64_t horizon_ms)
+{
+	s->horizon_ms = horizon_ms;
+}
+
 struct sequences_expiry store_sequences_expiry(const struct store *s, const struct plog *p)
 {
 	int64_t now_ms = store_steady_ms(s), client_ms = s->config.producer_expiration_ms;
 	int64_t broker_ms = MAX(s->config.clean_copies_ms, (int64_t)BROKER_KEEP_MS);
+	int64_t aged_ms = MIN(now_ms, p->mtime_ms);
 
 	/* Brokers age only while the log grows: they keep retrying while it is offline. */
 	return (struct sequences_expiry){
 		.client_ms = client_ms && client_ms < now_ms ? now_ms - client_ms : INT64_MIN,
-		.broker_ms = MAX(MIN(now_ms, p->mtime_ms), (int64_t)0) - broker_ms,
+		.broker_ms = MAX(MIN(aged_ms, s->horizon_ms), (int64_t)0) - broker_ms,
 		.broker_offset = p->next_offset - BROKER_KEEP_RECORDS,
 	};
 }

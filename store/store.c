@@ -63,6 +63,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	d->relieve = store_relieve;
 	d->relieve_ctx = s;
 	s->config = *config;
+	s->horizon_ms = INT64_MAX;
 	s->lock_fd = s->old_lock_fd = s->make_fd = s->ckpt_fd = s->debt_fd = -1;
 	s->ckpt_growth.fd = s->spooling.fd = -1;
 	list_init(&s->parts);

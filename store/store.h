@@ -265,6 +265,9 @@ struct store_clocks {
 
 /* Nothing expires by a later time than the upper median, or while the clocks are awaited. */
 void store_set_clocks(struct store *s, const struct store_clocks *others);
+/* The senders of brokers age only up to this time of store_steady_ms(). At first it is INT64_MAX.
+ */
+void store_set_horizon(struct store *s, int64_t horizon_ms);
 /* The time to record in anything that expires: now_ms, unless the wall clock is known to be behind.
  */
 int64_t store_stamp_ms(const struct store *s, int64_t now_ms, int64_t mono_ms);

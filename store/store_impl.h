@@ -392,6 +392,7 @@ struct store {
 		bool is_wrong;	       /* that the wall clock is wrong has been reported */
 		struct store_clocks others;
 	} steady;
+	int64_t horizon_ms; /* store_set_horizon() */
 	struct list asks;   /* starts that are to be raised */
 	struct buf removed; /* what retention has deleted and not told yet */
 	int64_t retention_due_ms, space_due_ms, idle_due_ms;

@@ -103,6 +103,11 @@ static void on_forwarded(struct host *host, uint32_t node, const struct forwarde
 		coordinator_on_unfinished(host->groups, node, data, len);
 		return;
 	}
+	if (head->kind == FORWARDED_HORIZON) {
+		if (host->transactions)
+			transactions_on_horizon(host->transactions, node, data, len);
+		return;
+	}
 	if (head->kind != FORWARDED_HOLD) {
 		forwarder_receive(host->front, node, head, data, len);
 		return;

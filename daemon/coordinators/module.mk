@@ -49,7 +49,7 @@ daemon/coordinators/producers_CHECKS := producer_kept cluster_producers fsync_ru
 
 # The transaction coordinator.
 FOLDERS += daemon/coordinators/transactions
-daemon/coordinators/transactions_SRC := transactions_drain.c \
+daemon/coordinators/transactions_SRC := transactions_drain.c transactions_horizon.c \
 	transactions.c transactions_buffer.c transactions_commit.c \
 	transactions_copy.c transactions_describe.c transactions_kafka.c transactions_load.c \
 	transactions_owner.c transactions_record.c transactions_recover.c transactions_sequence.c \
@@ -58,7 +58,7 @@ daemon/coordinators/transactions_SRC := transactions_drain.c \
 	transactions_shards.c transactions_switch.c transactions_verify.c
 daemon/coordinators/transactions_USES := daemon/coordinators/commit lib/record \
 	daemon/coordinators/core replication daemon/core daemon/coordinators/groups \
-	daemon/coordinators/producers
+	daemon/coordinators/producers store
 daemon/coordinators/transactions_CHECKS := transaction_rules kafka_transaction_corrupt \
 	commit_rules transaction_shards kafka_fenced kafka_transaction_epochs kafka_delayed_commit \
 	test_transactions acl_table exactly_once kafka_transactions mirror_reverse round_budget \

@@ -118,6 +118,7 @@ void transactions_free(struct txn_shards *shards)
 	tally_fini(&shards->bytes);
 	tally_fini(&shards->staged_bytes);
 	tally_fini(&shards->staged_memory);
+	buf_fini(&shards->horizons);
 	free(shards->v);
 	free(shards);
 }
@@ -210,6 +211,8 @@ void transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_m
 
 	EACH_SHARD(all, shards)
 	txn_tick(all, now_ms, mono_ms);
+	if (shards && shards->mode->has_successors)
+		txn_tick_horizon(shards, mono_ms);
 }
 
 static void report_stopped(const struct txn_stage *st, struct health *h)

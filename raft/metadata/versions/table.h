@@ -89,7 +89,8 @@
 	X(FORWARDED_OFFSETS_STORED, 9) \
 	X(FORWARDED_ASK_HEALTH, 10) \
 	X(FORWARDED_HEALTH, 10) \
-	X(FORWARDED_UNFINISHED, 12) /* "The default retention waits for queues" */
+	X(FORWARDED_UNFINISHED, 12) /* "The default retention waits for queues" */ \
+	X(FORWARDED_HORIZON, 12) /* "A transaction's deleted record is not appended again" */
 
 /* enum remote_kind */
 #define REMOTE_VERSIONS(X) \

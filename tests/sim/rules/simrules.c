@@ -9,6 +9,8 @@
 
 #include <cmocka.h>
 
+#define SCRIPT_MAX_US 180000000
+
 static bool prints;
 static void (*prepare)(struct program *p);
 static const struct script *current;
@@ -58,7 +60,8 @@ static void play(void **state)
 		start_broker(c, i);
 	simcluster_must(c, simcluster_are_mounted, "a broker does not start");
 	simcluster_program(c, run_script, 0);
-	simcluster_must(c, simcluster_is_idle, "a script does not end");
+	if (!simcluster_run(c, SCRIPT_MAX_US, simcluster_is_idle))
+		simcluster_fail(c, "a script does not end");
 	for (unsigned i = 0; i < c->cnt; i++)
 		if (c->fleet.v[i].is_up)
 			simcluster_kill(c, i, false);

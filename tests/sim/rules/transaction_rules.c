@@ -4,6 +4,7 @@
 
 #include "daemon/coordinators/transactions/transactions_stage.h"
 #include "store/log/plog.h"
+#include "store/sequences_log.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -529,6 +530,64 @@ static void a_found_dead_letter_survives_a_power_loss(struct program *p)
 	lose_found_record(p, reject_first);
 }
 
+/* ---- Records that are deleted during their commit ---- */
+
+/* The age at which a partition would forget an idle sender, and some more. */
+#define FORGET_US 70000000
+#define FILLER_CNT 1500
+
+static int64_t leader_end(struct program *p, const char *topic)
+{
+	return script_end_of(p->c, topic, 0, script_leader(p->c, topic, 0));
+}
+
+static int64_t sender_age_ms(struct program *p, unsigned i)
+{
+	const struct store *s = p->c->fleet.v[i].m.fs->host->store;
+
+	return store_steady_ms(s) -
+	       store_sequences_expiry(s, rules_log(p, TRANSACT_TOPIC, i)).broker_ms;
+}
+
+/* The commit stays unfinished, because its second topic accepts no records. */
+static void a_deleted_record_is_not_appended_again(struct program *p)
+{
+	struct buf filler = { 0 };
+
+	lead_elsewhere(p);
+	script_make_topic(p, "stuck", 1);
+	stage(0, 0);
+	client.topic = "stuck";
+	MUST(p, !transact_begin(&client));
+	stage(0, 0);
+	script_put(p, "stuck/config", "min.insync.replicas=4\n");
+	program_sleep(p, SETTLE_US);
+	simcluster_program(p->c, request_commit, 0);
+	UNTIL(p, leader_end(p, TRANSACT_TOPIC) == 1);
+	transact_disconnect(&client);
+	program_sleep(p, FORGET_US);
+	for (unsigned i = 0; i < FILLER_CNT / 5; i++)
+		buf_put(&filler, "x\n", 2);
+	/* A forwarded append has a sender, which makes the leader look for expired ones. */
+	MUST(p, !program_open(p, client.broker, TRANSACT_TOPIC, "0", O_WRONLY));
+	for (unsigned i = 0; i < 5; i++)
+		MUST(p, !program_write(p, (const char *)filler.data, filler.len));
+	MUST(p, !program_close(p));
+	buf_fini(&filler);
+	MUST(p, !program_administer(p, "control", "delete-records " TRANSACT_TOPIC " 0 1000\n"));
+	rules_restart(p, client.broker->idx, false);
+	script_put(p, "stuck/config", "min.insync.replicas=\n");
+	/* This succeeds only when the commit is complete. */
+	TRANSACT_RETRY(&client, transact_init(&client));
+	MUST(p, leader_end(p, "stuck") == 1 && leader_end(p, TRANSACT_TOPIC) == 1 + FILLER_CNT);
+	/* The senders age again. */
+	program_sleep(p, FORGET_US / 2);
+	script_put(p, TRANSACT_TOPIC "/0", OTHER_LINE);
+	program_sleep(p, SETTLE_US);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		MUST(p, sender_age_ms(p, i) < 100000);
+}
+
 /* ---- A coordinator that is cut off ---- */
 
 static void a_deposed_coordinator_confirms_no_abort(struct program *p)
@@ -597,6 +656,7 @@ static const struct script all[] = {
 	RULE(a_found_batch_survives_a_power_loss, 5),
 	RULE(a_found_part_of_an_intent_survives_a_power_loss, 5),
 	RULE(a_found_dead_letter_survives_a_power_loss, 5),
+	RULE(a_deleted_record_is_not_appended_again, 3),
 	RULE(a_deposed_coordinator_confirms_no_abort, 3),
 	RULE(an_implicit_begin_survives_a_power_loss, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 1),
