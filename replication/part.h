@@ -415,8 +415,10 @@ void part_on_seen(struct be_partition *p, const struct look_answer *a, const voi
 /* Handle another mount's request to delete the records before this offset, and a response. */
 void part_on_trim(struct be_partition *p, uint32_t node, int64_t offset);
 void part_on_trimmed(struct be_partition *p, uint32_t node, int64_t start);
+/* For a repair request: gets the offset up to which later tombstones have been removed, or 0. */
+MUST_CHECK int part_purged_end(struct be_partition *p, int64_t offset, int64_t *ret);
 /* Handle another replica's repair request, and the response to a repair request of this one. */
-void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset);
+void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t purged_end);
 void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, size_t len);
 /* Call at the end of each round. Sends the responses and requests that have become due. */
 void parts_replica_step(struct parts *all, int64_t mono_us);

@@ -7,6 +7,10 @@
  * after them. A replica that lacks the records refuses. Only refusals show that records are lost,
  * because a silent replica may still have them.
  *
+ * A replica whose compaction lags could supply values whose tombstones this one has removed. The
+ * request therefore says up to where that has happened, and the other replica stays silent until
+ * it has compacted as far.
+ *
  * A corrupt tail: a follower must read its leader epochs to compare its log with the leader's. If
  * it cannot, its high watermark never reaches the corruption. It then truncates the batches that it
  * cannot read, and fetches them again. Some of them may be committed, so the metadata must first
@@ -21,6 +25,7 @@
 #include "lib/base/time/backoff.h"
 #include "store/copy.h"
 #include "store/repair_schedule.h"
+#include "store/replica/tombstones.h"
 
 #include <errno.h>
 
@@ -205,6 +210,19 @@ static uint32_t next_node(struct part_replica *pr)
 	return 0;
 }
 
+int part_purged_end(struct be_partition *p, int64_t offset, int64_t *ret)
+{
+	struct parts *all = p->topic->all;
+	bool was = part_may_block(all, true);
+	int64_t end = offset;
+	/* Repaired values belong to records that this log still has. */
+	int r = p->log->lack_cnt ? 0 : tombstones_removed_end(p->log, offset, &end);
+
+	part_may_block(all, was);
+	*ret = end > offset ? end : 0;
+	return r;
+}
+
 static void request(struct part_replica *pr, int64_t offset)
 {
 	struct replica_repair *rp = &pr->repair;
@@ -350,14 +368,14 @@ static int export_committed(struct be_partition *p, int64_t offset, struct buf *
 	}
 }
 
-void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset)
+void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t purged_end)
 {
 	struct parts *all = p->topic->all;
 	struct buf b;
 	bool was;
 	int r;
 
-	if (!p->replica || !p->log)
+	if (!p->replica || !p->log || tombstones_await(all->store, p->log, purged_end))
 		return;
 	buf_init(&b);
 	/* Blocking is acceptable, because repair requests are small and rare. */

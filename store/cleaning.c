@@ -127,7 +127,7 @@ static bool is_due(struct store *s, struct part *part, const struct look *l, int
 {
 	const struct plog *p = part->plog;
 	bool is_dirty = clean_is_due(&l->st, &p->config, store_steady_ms(s)) ||
-			(l->st.dirty_bytes && l->dirty < part->erase_end);
+			(l->st.dirty_bytes && l->dirty < MAX(part->erase_end, part->wanted_end));
 
 	*ret_end = is_dirty ? l->ready_end : l->expired_end;
 	*ret_weight = is_dirty ? l->st.dirty_bytes : 1;

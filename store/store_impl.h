@@ -178,9 +178,11 @@ struct part {
 	bool cleaning;		/* it is store->clean.part; while raise, the start stays */
 	int64_t clean_base;	/* segments below are to be cleaned */
 	int64_t clean_after_ms; /* mono: not before that again */
-	int64_t erase_end;	/* store_erase_log(): the records before it are due */
-	int64_t hold_offset;	/* tombstones_hold(); 0: none */
-	struct plog *dropped;	/* owned; the last copy of dropped_keep(), or NULL */
+	int64_t wanted_end; /* tombstones_await(): the records before it are due once they are ready
+			     */
+	int64_t erase_end;  /* store_erase_log(): the records before it are due */
+	int64_t hold_offset;  /* tombstones_hold(); 0: none */
+	struct plog *dropped; /* owned; the last copy of dropped_keep(), or NULL */
 };
 
 /* Growth of the ring file. RING_MARK: it is there, and the checkpoint is to say so. */

@@ -141,8 +141,12 @@ static void send_trimmed(void *ctx, struct be_partition *p, uint32_t node, int64
 static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node, int64_t offset)
 {
 	struct cluster *c = cluster_of(ctx);
+	int64_t purged_end = 0;
 
-	wire_put_offset(&c->out, WIRE_LACK, address_of(c, p), offset);
+	if (metadata_version(host_metadata(c->host)) >= SINCE_PURGED_END &&
+	    part_purged_end(p, offset, &purged_end))
+		return;
+	wire_put_lack(&c->out, address_of(c, p), offset, purged_end);
 	cluster_send(c, node);
 }
 
@@ -239,7 +243,7 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 	else if (m->kind == WIRE_SEEN)
 		part_on_seen(p, &m->seen, m->data, m->len);
 	else if (m->kind == WIRE_LACK)
-		part_on_lack(p, node, m->lack);
+		part_on_lack(p, node, m->lack, m->purged_end);
 	else if (m->kind == WIRE_MEND)
 		part_on_mend(p, node, m->data, m->len);
 	else if (m->kind == WIRE_MOVE)

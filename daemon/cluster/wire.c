@@ -402,6 +402,14 @@ void wire_put_offset(struct buf *b, enum wire_kind kind, const struct wire_parti
 	buf_put_le64(b, (uint64_t)offset);
 }
 
+void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset,
+		   int64_t purged_end)
+{
+	wire_put_offset(b, WIRE_LACK, p, offset);
+	if (purged_end)
+		buf_put_le64(b, (uint64_t)purged_end);
+}
+
 void wire_put_mend(struct buf *b, const struct wire_partition *p)
 {
 	buf_put_u8(b, WIRE_MEND);
@@ -412,6 +420,13 @@ static void get_offset(struct cursor *c, int64_t *ret)
 {
 	*ret = (int64_t)cur_get_le64(c);
 	if (*ret < 0)
+		c->err = -EBADMSG;
+}
+
+static void get_purged_end(struct cursor *c, int64_t *ret)
+{
+	get_offset(c, ret);
+	if (!*ret)
 		c->err = -EBADMSG;
 }
 
@@ -682,6 +697,9 @@ static int get_of_partition(struct cursor *c, struct wire_message *ret)
 		return 0;
 	case WIRE_LACK:
 		get_offset(c, &ret->lack);
+		ret->purged_end = 0;
+		if (cur_left(c))
+			get_purged_end(c, &ret->purged_end);
 		return 0;
 	case WIRE_MEND:
 		return 0;

@@ -121,8 +121,9 @@ struct wire_message {
 	struct append_head append;
 	struct append_answer appended;
 	struct wire_claim claim;
-	int64_t trim; /* the requested log start; in WIRE_TRIMMED, the current one */
-	int64_t lack; /* the offset of the corrupt batch */
+	int64_t trim;	    /* the requested log start; in WIRE_TRIMMED, the current one */
+	int64_t lack;	    /* the offset of the corrupt batch */
+	int64_t purged_end; /* in WIRE_LACK; see part_purged_end() */
 	struct remote_head remote;
 	struct look look;
 	struct look_answer seen;
@@ -193,9 +194,11 @@ void wire_put_unfit(struct buf *b, uint8_t reason_of_all);
 void wire_put_unfit_replica(struct buf *b, const struct wire_partition *p, uint8_t reason);
 /* Takes the next entry from the data of WIRE_UNFIT. Returns false at its end. */
 bool wire_next_unfit(struct cursor *c, struct wire_partition *ret, uint8_t *ret_reason);
-/* For WIRE_TRIM, WIRE_TRIMMED and WIRE_LACK. */
+/* For WIRE_TRIM and WIRE_TRIMMED. */
 void wire_put_offset(struct buf *b, enum wire_kind kind, const struct wire_partition *p,
 		     int64_t offset);
+void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset,
+		   int64_t purged_end);
 /* Batches follow. */
 void wire_put_mend(struct buf *b, const struct wire_partition *p);
 

@@ -38,6 +38,23 @@ int tombstones_compacted_end(struct plog *p, int64_t from, int64_t *ret)
 	return find_end(p, from, false, ret);
 }
 
+bool tombstones_await(struct store *s, struct plog *p, int64_t end)
+{
+	struct part *part = store_part_of(p);
+
+	if (!p->config.compact || p->is_damaged || end <= MAX(p->cleaned_offset, p->start_offset))
+		return false;
+	if (end > p->watermark || s->failed)
+		return true;
+	/* The segments of two replicas can end at different offsets. The next call tries again. */
+	if (p->segs[p->seg_cnt - 1]->base_offset < end && !part->cleaning && part->raise == R_NONE)
+		(void)!plog_roll(p, s->now_ms);
+	part->wanted_end = end;
+	if (!s->clean.part)
+		s->clean.due_ms = MIN(s->clean.due_ms, s->mono_ms);
+	return true;
+}
+
 void tombstones_hold(struct store *s, struct plog *p, int64_t offset)
 {
 	struct part *part = store_part_of(p);

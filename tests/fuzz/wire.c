@@ -39,7 +39,7 @@ static void put_partition(const struct wire_message *m, struct buf *b)
 		wire_put_seen(b, &m->part, &m->seen);
 		break;
 	case WIRE_LACK:
-		wire_put_offset(b, WIRE_LACK, &m->part, m->lack);
+		wire_put_lack(b, &m->part, m->lack, m->purged_end);
 		break;
 	case WIRE_MEND:
 		wire_put_mend(b, &m->part);

@@ -40,6 +40,7 @@
 	X(COMMON_DEFAULTS, 12) /* No default depends on the release that created the cluster */ \
 	X(SHARE_ITEMS, 12) /* Requests about share groups are forwarded as items */ \
 	X(SPOOL, 12) /* A busy broker keeps recent appends in the file `spool` */ \
+	X(PURGED_END, 12) /* "A repair waits for the compaction of the other replica" */ \
 	X(QUIET_REPLICATION, 12) /* Replicas skip the messages that nobody waits for */ \
 	X(PRIVATE_LOGINS, 12) /* "`logins private`" */
 

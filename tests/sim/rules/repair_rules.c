@@ -4,6 +4,7 @@
 #include "daemon/core/host.h"
 #include "replication/part_fitness.h"
 #include "store/log/segment.h"
+#include "store/replica/tombstones.h"
 #include "tests/sim/lib/simdamage.h"
 
 #include <fcntl.h>
@@ -177,7 +178,64 @@ static void an_emptied_copy_is_repaired(struct program *p)
 	cut_to_header(p, compact(p, true), true);
 }
 
+/* ---- A repair from replicas whose compaction lags ---- */
+
+static void put_key(struct program *p, char key, const char *value)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "t/by-key/%c", key);
+	MUST(p, !program_open_at(p, program_mount(p), NODE_TOPICS, path, O_WRONLY));
+	MUST(p, !program_write(p, value, strlen(value)) && !program_close(p));
+}
+
+static bool has_purged(struct program *p, unsigned i)
+{
+	int64_t end;
+
+	return !tombstones_removed_end((struct plog *)(uintptr_t)rules_log(p, "t", i), 0, &end) &&
+	       end;
+}
+
+static void a_repair_brings_back_no_deleted_key(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct buf got = { 0 };
+	struct files f;
+
+	for (unsigned i = 0; i < c->cnt; i++) {
+		c->fleet.v[i].options.config.clean_check_ms = i ? 3600000 : 100;
+		c->fleet.v[i].options.config.request_timeout_ms = 1000;
+		rules_restart(p, i, false);
+		EVENTUALLY(p, script_copy(c, "t", 0, i) == IN_SYNC);
+	}
+	MUST(p, !program_config(p, program_mount(p), "t",
+				"cleanup.policy=compact\nmin.cleanable.dirty.ratio=0\n"
+				"segment.bytes=1024\ndelete.retention.ms=1000\n"));
+	put_key(p, '0', "deleted\n");
+	for (char key = 'a'; key <= 'z'; key++) {
+		put_key(p, key, "value\n");
+		if (key == 'm')
+			script_put(p, "t/all.json", "{\"key\":\"0\",\"value\":null}\n");
+	}
+	EVENTUALLY(p, has_purged(p, 0));
+	MUST(p, !rules_log(p, "t", 1)->segs[0]->generation);
+	f = simdamage_files(rules_log(p, "t", 0));
+	simcluster_end(c, 0);
+	UNTIL(p, !c->fleet.v[0].is_up);
+	simdamage_apply(c, 0, &f, 0, simdamage_kind("only_header"));
+	script_start(p, 0);
+	EVENTUALLY(p, c->fleet.v[0].is_mounted &&
+			      !script_cat(p, 0, NODE_TOPICS, "t/0@0..latest", &got) &&
+			      script_saw(c, "repaired segment 0") && is_repaired(p, 0, 0));
+	buf_reset(&got);
+	MUST(p, !script_cat(p, 0, NODE_TOPICS, "t/0@0..latest", &got));
+	MUST(p, !memmem(got.data, got.len, "deleted", strlen("deleted")));
+	buf_fini(&got);
+}
+
 static const struct script all[] = {
+	RULE(a_repair_brings_back_no_deleted_key, 3),
 	RULE(a_running_broker_repairs_an_emptied_segment, 3),
 	RULE(an_emptied_segment_is_repaired_after_a_restart, 3),
 	RULE(an_emptied_copy_is_repaired, 3),
