@@ -218,14 +218,20 @@ static bool is_shown(struct fs *fs, struct fs_req *req, struct be_topic *t)
 /* A file's number is that of its node, whose name counts. */
 static void list_offsets(struct fs *fs, struct fs_req *req, struct listing *l, struct be_group *g)
 {
-	struct be_topic *t = host_topic_next(fs->host, "");
+	struct buf topics = { 0 };
+	struct be_topic **v;
 
-	for (; t; t = host_topic_next(fs->host, t->name)) {
-		struct where w = { .kind = NODE_OFFSETS_TOPIC, .group = g, .topic = t };
+	be_group_offset_topics(fs->host, g, &topics);
+	v = (struct be_topic **)topics.data;
+	for (size_t i = 0; i < topics.len / sizeof(struct be_topic *); i++) {
+		struct where w = { .kind = NODE_OFFSETS_TOPIC, .group = g, .topic = v[i] };
 
-		if (be_group_has_offsets(fs->host, g, t) && is_shown(fs, req, t))
-			ops_list_name(req, l, t->name, node_ino(&w), true);
+		if ((!i || v[i] != v[i - 1]) && is_shown(fs, req, v[i]))
+			ops_list_name(req, l, v[i]->name, node_ino(&w), true);
 	}
+	if (buf_err(&topics))
+		l->text.err = buf_err(&topics);
+	buf_fini(&topics);
 }
 
 static void list_partitions(struct fs *fs, struct fs_req *req, struct listing *l,

@@ -3,6 +3,7 @@
  */
 #include "daemon/coordinators/groups/coordinator_watch.h"
 
+#include "lib/base/sort.h"
 #include "lib/record/json_text.h"
 
 #include <errno.h>
@@ -471,11 +472,22 @@ bool be_group_has_offset(struct host *host, struct be_group *bg, struct be_topic
 	return find_offset(bg, t, partition) != NULL;
 }
 
-bool be_group_has_offsets(struct host *host, struct be_group *bg, struct be_topic *t)
+static int by_topic_name(const void *a, const void *b)
 {
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		if (be_group_has_offset(host, bg, t, i))
-			return true;
+	return strcmp((*(struct be_topic *const *)a)->name, (*(struct be_topic *const *)b)->name);
+}
+
+void be_group_offset_topics(struct host *host, struct be_group *bg, struct buf *ret)
+{
+	struct coord_group *g = coord_group_of(bg);
+	const struct group_offset *o;
+
+	store_queue(host->groups, g);
+	for (uint32_t i = 0; (o = group_offset_at(g->core, i)); i++) {
+		struct be_topic *t = host_topic_by_id(host, o->topic_id);
+
+		if (t && o->offset >= 0 && o->partition < t->part_cnt)
+			buf_put(ret, (const void *)&t, sizeof(struct be_topic *));
 	}
-	return false;
+	buf_sort(ret, sizeof(struct be_topic *), by_topic_name);
 }

@@ -106,8 +106,9 @@ const char *be_member_id_next(struct be_group *g, uint32_t *slot);
 /* The text of offsets/T/P, which is empty if no offset is committed. */
 int be_group_offset_text(struct host *host, struct be_group *g, struct be_topic *t,
 			 uint32_t partition, struct buf *out, struct be_why *why);
-/* Whether the topic or partition has a committed offset. Used for listings. */
-bool be_group_has_offsets(struct host *host, struct be_group *g, struct be_topic *t);
+/* Fills an empty buffer with a pointer to the topic of each committed offset, sorted by name. */
+void be_group_offset_topics(struct host *host, struct be_group *g, struct buf *ret);
+/* Whether the partition has a committed offset. */
 bool be_group_has_offset(struct host *host, struct be_group *g, struct be_topic *t,
 			 uint32_t partition);
 
