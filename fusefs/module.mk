@@ -45,7 +45,7 @@ fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repe
 # Files that return records and status.
 FOLDERS += fusefs/read
 fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c range.c \
-	partition_file.c path_size.c \
+	merge.c partition_file.c path_size.c \
 	range_follow.c range_index.c range_seek.c reader.c reader_program.c session_command.c \
 	range_size.c range_walk.c render.c text.c verifiers.c waiting.c window.c window_range.c \
 	window_wire.c

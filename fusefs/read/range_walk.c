@@ -22,15 +22,14 @@ int range_walk_init(struct range_walk *w)
 {
 	w->at = calloc(1, range_mark_len(w->cnt));
 	w->head_ts_ms = calloc(w->cnt, sizeof(*w->head_ts_ms));
-	w->heap = calloc(w->cnt, sizeof(*w->heap));
-	return w->at && w->head_ts_ms && w->heap ? 0 : -ENOMEM;
+	return w->at && w->head_ts_ms ? merge_start(&w->heap, w->cnt) : -ENOMEM;
 }
 
 void range_walk_fini(struct range_walk *w)
 {
 	free(w->at);
 	free(w->head_ts_ms);
-	free(w->heap);
+	merge_fini(&w->heap);
 	buf_fini(&w->piece);
 	*w = (struct range_walk){ 0 };
 }
@@ -41,43 +40,15 @@ void range_walk_seek(struct range_walk *w, const struct range_mark *m)
 		memcpy(w->at, m, range_mark_len(w->cnt));
 	buf_reset(&w->piece);
 	w->wire = (struct wire_writer){ .out = &w->piece };
-	w->heap_cnt = w->peeked = 0;
+	w->heap.cnt = w->peeked = 0;
 	w->current = NONE;
 	w->is_outside = false;
 }
 
-/* ---- The heap of partitions, ordered by their next records ---- */
-
-static bool precedes(const struct range_walk *w, uint32_t a, uint32_t b)
+static struct merge_head head_of(const struct range_walk *w, uint32_t idx)
 {
-	return w->head_ts_ms[a] != w->head_ts_ms[b] ? w->head_ts_ms[a] < w->head_ts_ms[b] : a < b;
+	return (struct merge_head){ w->head_ts_ms[idx], idx };
 }
-
-static void heap_push(struct range_walk *w, uint32_t idx)
-{
-	uint32_t at = w->heap_cnt++;
-
-	for (; at && precedes(w, idx, w->heap[(at - 1) / 2]); at = (at - 1) / 2)
-		w->heap[at] = w->heap[(at - 1) / 2];
-	w->heap[at] = idx;
-}
-
-static uint32_t heap_pop(struct range_walk *w)
-{
-	const uint32_t first = w->heap[0], last = w->heap[--w->heap_cnt];
-	uint32_t at = 0;
-
-	for (uint32_t child = 1; child < w->heap_cnt; at = child, child = 2 * at + 1) {
-		child += child + 1 < w->heap_cnt && precedes(w, w->heap[child + 1], w->heap[child]);
-		if (precedes(w, last, w->heap[child]))
-			break;
-		w->heap[at] = w->heap[child];
-	}
-	w->heap[at] = last;
-	return first;
-}
-
-/* ---- Records ---- */
 
 static bool is_inside(const struct range_walk *w, const struct record *rec)
 {
@@ -155,7 +126,7 @@ int range_walk_peek(struct range_walk *w)
 		else if (r)
 			return r;
 		else if (next_record(w, w->peeked, b))
-			heap_push(w, w->peeked++);
+			merge_push(&w->heap, head_of(w, w->peeked++));
 	}
 	return 0;
 }
@@ -186,8 +157,8 @@ static void render_run(struct range_walk *w, const struct batch *b)
 		const uint64_t work = render_work(w->h) + w->piece.len / 32;
 		const size_t before = w->piece.len;
 
-		if (w->heap_cnt && precedes(w, w->heap[0], w->current)) {
-			heap_push(w, w->current);
+		if (w->heap.cnt && merge_precedes(w->heap.v[0], head_of(w, w->current))) {
+			merge_push(&w->heap, head_of(w, w->current));
 			w->current = NONE;
 			return;
 		}
@@ -211,11 +182,11 @@ int range_walk_next(struct range_walk *w, bool *ret_is_end)
 {
 	int r = range_walk_peek(w);
 
-	while (!r && w->piece.len < RANGE_PIECE_BYTES && (w->current != NONE || w->heap_cnt)) {
+	while (!r && w->piece.len < RANGE_PIECE_BYTES && (w->current != NONE || w->heap.cnt)) {
 		const struct batch *b;
 
 		if (w->current == NONE)
-			w->current = heap_pop(w);
+			w->current = merge_pop(&w->heap);
 		r = next_batch(w, w->current, &b);
 		if (r == -ENODATA) {
 			w->current = NONE;

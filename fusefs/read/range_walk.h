@@ -7,6 +7,7 @@
 #define TOPICFS_FUSEFS_RANGE_WALK_H
 
 #include "fusefs/fs.h"
+#include "fusefs/read/merge.h"
 #include "fusefs/read/range_index.h"
 #include "lib/record/record_wire.h"
 
@@ -30,8 +31,7 @@ struct range_walk {
 
 	/* The merge. Each partition that has records left is either `current` or in the heap. */
 	int64_t *head_ts_ms; /* owned; the timestamp of each one's next record, or INT64_MAX */
-	uint32_t *heap;	     /* owned */
-	uint32_t heap_cnt;
+	struct merge heap;
 	uint32_t peeked;  /* partitions below this index have joined the merge */
 	uint32_t current; /* UINT32_MAX: none */
 	bool is_outside;  /* the last record examined was outside the time span */

@@ -36,8 +36,8 @@ size_t window_file_bytes(const struct handle *h)
 {
 	const struct window *w = window_of(h);
 
-	return w->text.cap + w->feed_cnt * sizeof(*w->feeds) + w->mark_cap * sizeof(*w->marks) +
-	       range_bytes(h);
+	return w->text.cap + w->feed_cnt * (sizeof(*w->feeds) + sizeof(*w->heap.v)) +
+	       w->mark_cap * sizeof(*w->marks) + range_bytes(h);
 }
 
 void window_close(struct fs *fs, struct handle *h)
@@ -48,6 +48,7 @@ void window_close(struct fs *fs, struct handle *h)
 		return;
 	part_key_unwatch(&w->key.watch);
 	free(w->feeds);
+	merge_fini(&w->heap);
 	free(w->marks);
 	buf_fini(&w->text);
 	free(w);
@@ -124,6 +125,32 @@ static int feed_back(struct feed *f, int64_t n, int64_t min_ts_ms, int64_t *ret_
 	return 0;
 }
 
+/* Adds a feed to the heap if it has a record before `back`. Complements reverse the order. */
+static int queue_backward(struct handle *h, uint32_t idx)
+{
+	struct window *w = window_of(h);
+	struct feed *f = &w->feeds[idx];
+	int64_t off;
+	int r;
+
+	if (f->back <= part_view(f->part)->start)
+		return 0;
+	if (!f->has_ts) {
+		r = is_tired(h) ? -EINPROGRESS : record_before(f->part, f->back, &off);
+		if (r == -ENODATA) {
+			f->back = part_view(f->part)->start;
+			return 0;
+		}
+		if (!r)
+			r = record_time(f->part, off, &f->ts_ms, &off);
+		if (r)
+			return r;
+		f->has_ts = true;
+	}
+	merge_push(&w->heap, (struct merge_head){ ~f->ts_ms, ~idx });
+	return 0;
+}
+
 /*
  * The last *n records of all partitions together, by timestamp: walks back from every feed's
  * `back`. Of equal times the higher partition goes back first. -EINPROGRESS where it takes longer;
@@ -132,50 +159,30 @@ static int feed_back(struct feed *f, int64_t n, int64_t min_ts_ms, int64_t *ret_
 static int feeds_last_n(struct handle *h, int64_t *n)
 {
 	struct window *w = window_of(h);
-	int64_t off, cnt;
+	const struct merge *m = &w->heap;
 	int r;
 
 	if (h->key)
 		return key_feed_back(h, n);
-	while (*n > 0) {
-		struct feed *best = NULL;
-		int64_t lower = INT64_MIN, higher = INT64_MIN; /* the others' latest times */
+	r = merge_start(&w->heap, w->feed_cnt);
+	w->work += w->feed_cnt / 16;
+	for (uint32_t i = 0; !r && *n > 0 && i < w->feed_cnt; i++)
+		r = queue_backward(h, i);
+	while (!r && *n > 0 && m->cnt) {
+		const uint32_t idx = ~merge_pop(&w->heap);
+		const int64_t min_ts_ms =
+			m->cnt ? ~m->v[0].ts_ms + (~m->v[0].idx > idx) : INT64_MIN;
+		int64_t cnt;
 
-		w->work += 1 + w->feed_cnt / 16;
-		for (unsigned i = 0; i < w->feed_cnt; i++) {
-			struct feed *f = &w->feeds[i];
-
-			if (f->back <= part_view(f->part)->start)
-				continue;
-			if (!f->has_ts) {
-				if (is_tired(h))
-					return -EINPROGRESS;
-				r = record_before(f->part, f->back, &off);
-				if (r == -ENODATA) {
-					f->back = part_view(f->part)->start;
-					continue;
-				}
-				if (!r)
-					r = record_time(f->part, off, &f->ts_ms, &off);
-				if (r)
-					return r;
-				f->has_ts = true;
-			}
-			if (!best || f->ts_ms >= best->ts_ms) {
-				lower = MAX(MAX(lower, higher), best ? best->ts_ms : lower);
-				higher = INT64_MIN;
-				best = f;
-			} else {
-				higher = MAX(higher, f->ts_ms);
-			}
-		}
-		if (!best)
-			break;
-		r = feed_back(best, *n, MAX(lower, higher + 1), &cnt);
+		w->work++;
+		r = feed_back(&w->feeds[idx], *n, min_ts_ms, &cnt);
 		if (r)
 			return r;
 		*n -= cnt;
+		r = *n > 0 ? queue_backward(h, idx) : 0;
 	}
+	if (r)
+		return r;
 	*n = 0;
 	for (unsigned i = 0; i < w->feed_cnt; i++)
 		w->feeds[i].has_ts = false;
@@ -501,34 +508,15 @@ static int feed_peek(struct handle *h, struct feed *f)
 	return 0;
 }
 
-/* The feed whose next record comes first; -ENODATA where none has one. *ret_second: the latest time
- * at which its records still come before those of the others. */
-static int feed_first(struct handle *h, struct feed **ret, int64_t *ret_second)
+/* Adds a feed to the heap if it has a record at hand. */
+static int queue_forward(struct handle *h, uint32_t idx)
 {
 	struct window *w = window_of(h);
-	struct feed *best = NULL;
-	int64_t second = INT64_MAX;
+	const int r = is_tired(h) ? -EINPROGRESS : feed_peek(h, &w->feeds[idx]);
 
-	for (unsigned i = 0; i < w->feed_cnt; i++) {
-		int r = is_tired(h) ? -EINPROGRESS : feed_peek(h, &w->feeds[i]);
-
-		if (r == -ENODATA)
-			continue;
-		if (r)
-			return r;
-		if (!best || w->feeds[i].ts_ms < best->ts_ms) {
-			if (best)
-				second = MIN(second, best->ts_ms - 1);
-			best = &w->feeds[i];
-		} else {
-			second = MIN(second, w->feeds[i].ts_ms);
-		}
-	}
-	if (!best)
-		return -ENODATA;
-	*ret = best;
-	*ret_second = second;
-	return 0;
+	if (!r)
+		merge_push(&w->heap, (struct merge_head){ w->feeds[idx].ts_ms, idx });
+	return r == -ENODATA ? 0 : r;
 }
 
 static int mark_put(struct handle *h, uint64_t pos)
@@ -607,17 +595,26 @@ static int render_run(struct handle *h, struct feed *f, int64_t second, size_t w
 static int fill(struct fs *fs, struct handle *h, size_t want)
 {
 	struct window *w = window_of(h);
-	struct feed *f;
-	int64_t second;
-	int r = h->is_range ? 0 : window_add_feeds(h);
+	const struct merge *m = &w->heap;
+	int r = (h->is_range ? 0 : window_add_feeds(h)) ?: merge_start(&w->heap, w->feed_cnt);
 
+	w->work += w->feed_cnt / 16;
+	for (uint32_t i = 0; !r && !full(h, want) && i < w->feed_cnt; i++)
+		r = queue_forward(h, i);
 	while (!r && !full(h, want)) {
-		w->work += 1 + w->feed_cnt / 16;
-		r = feed_first(h, &f, &second);
-		if (!r)
-			r = render_run(h, f, second, want);
-		if (h->view.format == VIEW_MSG)
+		uint32_t idx;
+
+		if (!m->cnt) {
+			r = -ENODATA;
 			break;
+		}
+		idx = merge_pop(&w->heap);
+		w->work++;
+		r = render_run(h, &w->feeds[idx],
+			       m->cnt ? m->v[0].ts_ms - (m->v[0].idx < idx) : INT64_MAX, want);
+		if (r || full(h, want) || h->view.format == VIEW_MSG)
+			break;
+		r = queue_forward(h, idx);
 	}
 	wire_end(&w->wire);
 	if (w->text.err) {

@@ -6,6 +6,7 @@
 
 #include "fusefs/file_ops.h"
 
+#include "fusefs/read/merge.h"
 #include "lib/record/record_wire.h"
 
 /* The read state of one partition. */
@@ -30,6 +31,7 @@ struct window {
 	uint64_t text_start; /* position of text.data[0] */
 	struct feed *feeds;
 	unsigned feed_cnt;
+	struct merge heap; /* of the feeds; valid only during one search or fill */
 	/* The search for the start and end: times in each partition, or `-N` across `all`. */
 	enum { FIND_DONE, FIND_EACH, FIND_STOP, FIND_FROM } finding;
 	int64_t find_left;	 /* FIND_EACH: the next feed; otherwise records left to step back */
