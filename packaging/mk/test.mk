@@ -150,7 +150,7 @@ screenshots: setup-test ## regenerate the console screenshots in docs/pictures
 
 .PHONY: bench
 bench: $(DUCKDB) $(BEANSTALKD) build/kafka-java/installed build/kafka-connect/installed
-bench: $(NATS_SERVER) $(DURABLE_STREAMS)
+bench: $(NATS_SERVER) $(KAFKA) $(DURABLE_STREAMS)
 bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|row,...]
 	@packaging/tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
