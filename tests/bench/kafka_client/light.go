@@ -234,6 +234,4 @@ var (
 	lightTail  = lightLoad{partitions: 16, producers: 1, consumers: 4, batchRecords: 16,
 		perRequest: batchesPerRequest, window: inFlight}
 	lightSingle = lightLoad{partitions: 4, producers: 16, batchRecords: 1, perRequest: 1, window: 1}
-	lightFanOut = lightLoad{partitions: 12, producers: 2, consumers: 3, batchRecords: lightBatchRecords,
-		perRequest: batchesPerRequest, window: inFlight}
 )

@@ -245,7 +245,6 @@ func main() {
 		{"load_lz4", func(name string) { fanOut(name, kgo.Lz4Compression()) }},
 		{"light_produce", lightProduce.run},
 		{"light_single", lightSingle.run},
-		{"light_fan_out", lightFanOut.run},
 		{"batches16", lightBatches(16).run},
 		{"batches100", lightBatches(100).run},
 		{"keyed", lightKeyed.run},
