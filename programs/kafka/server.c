@@ -62,11 +62,14 @@ static bool accept_one(struct server *s, const struct gateway_listener *l)
 	why = local_peer_is_admitted(fd, stranger)
 		      ? conn_start(&s->conns, s->loops[s->next_loop++ % s->loop_cnt], l, fd, peer)
 		      : stranger;
-	if (why) {
+	if (!why)
+		return true;
+	/* A probe of the port closes its socket without a request, and then has no known user. */
+	if (why != stranger || recv(fd, &(char){ 0 }, 1, MSG_PEEK) != 0) {
 		fprintf(stderr, "topicfs kafka: rejected a connection from %s: %s\n", peer, why);
 		reporter_count(GATEWAY_REJECTED, "from %s: %s", peer, why);
-		close(fd);
 	}
+	close(fd);
 	return true;
 }
 

@@ -3,11 +3,13 @@
 import contextlib
 import http.client
 import os
+import signal
 import socket
 
 from clients import Kafka, answer_of
 from quotas import as_user
-from t import CASE_DIR, TOPICFS, Broker, append, assert_eq, run, skip, topic
+from t import (CASE_DIR, LOG, TOPICFS, Broker, append, assert_eq, is_stopped, run, skip, topic,
+               wait_until)
 from web import Web
 
 STRANGER = 1001
@@ -59,7 +61,14 @@ with Broker():
     if has_ipv6():
         check_http("::1", "[::1]:0")
     with Kafka() as kafka:
+        # A probe that is gone before the gateway looks at it is no rejected client.
+        kafka.process.send_signal(signal.SIGSTOP)
+        wait_until(lambda: is_stopped(kafka.process.pid))
+        socket.create_connection(("127.0.0.1", kafka.port), timeout=20).close()
+        kafka.process.send_signal(signal.SIGCONT)
         assert is_served_by_kafka(kafka.port)
+        with open(LOG, "rb") as log:
+            assert b"has closed its socket" not in log.read()
         assert not as_user(STRANGER, is_served_by_kafka, kafka.port)
     with Web("--anonymous") as opened, Kafka("--anonymous") as kafka:
         assert b"confidential" in as_user(STRANGER, get, "127.0.0.1", opened.port, RECORDS)[1]
