@@ -249,6 +249,18 @@ static int append_part(struct fs *fs, struct handle *h, struct be_partition *p,
 	return 0;
 }
 
+/* An append returns only its first timestamp. If that is the client's, the acknowledgments of the
+ * records without one need a time that is known here. */
+static void stamp_for_acks(struct fs *fs, const struct handle *h, struct record *recs, uint32_t cnt)
+{
+	if (h->mode != READ_ANSWERS || h->view.format == VIEW_BATCH ||
+	    recs->timestamp_ms == RECORD_NO_TIMESTAMP)
+		return;
+	for (uint32_t i = 1; i < cnt; i++)
+		if (recs[i].timestamp_ms == RECORD_NO_TIMESTAMP)
+			recs[i].timestamp_ms = be_now_ms(fs->host);
+}
+
 /* Checks that every target partition can accept its records. */
 static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b,
 		       struct be_why *why)
@@ -317,6 +329,7 @@ static int append_batch(struct fs *fs, struct handle *h, struct batch_of *b, str
 			group[cnt++] = b->recs[j - 1];
 		}
 		first[b->parts[i]] = j; /* the start of the partition's next batch */
+		stamp_for_acks(fs, h, group, cnt);
 		r = append_part(fs, h, h->topic->parts[b->parts[i]], group, cnt, &b->number, why);
 		if (r && began)
 			r = -EHOSTUNREACH;

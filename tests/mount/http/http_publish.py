@@ -96,6 +96,12 @@ with Broker(), Web() as web:
     assert_eq(end, read("orders/status"))
     refused(404, web.post("topics/none/messages", {"value": 1}), 'topic "none" does not exist')
 
+    # A record without a timestamp does not report that of an earlier record in its batch.
+    pair = [{"value": 1, "partition": 0, "timestamp": 1700000000000}, {"value": 2, "partition": 0}]
+    results = web.post(MESSAGES, pair).json["results"]
+    got = web.get(f"{MESSAGES}?partition=0&offset={results[0]['offset']}").json["messages"]
+    assert_eq([m["timestamp"] for m in got], [r["timestamp"] for r in results])
+
     # The mount's errors refer to lines. The gateway reports the message's number in its batch
     # instead, and reveals nothing about other requests.
     late = {"value": 1, "timestamp": "soon"}
