@@ -143,13 +143,21 @@ int producers_get_shares(struct producer *p, struct cursor *c)
 
 /* ---- Lines ---- */
 
+/* The partition in the producer's name, or UINT32_MAX. */
+static uint32_t named_partition(const struct producer *p)
+{
+	uint32_t named = UINT32_MAX;
+
+	return producer_name(p->name, &named) ? UINT32_MAX : named;
+}
+
 /* Depends only on the record, so a retry that is split differently picks the same partitions. */
 static uint32_t partition_for(const struct producer *p, const struct json_record *j,
 			      const struct record *r)
 {
-	uint32_t named = UINT32_MAX;
+	const uint32_t named = named_partition(p);
 
-	if (!producer_name(p->name, &named) && named != UINT32_MAX)
+	if (named != UINT32_MAX)
 		return named;
 	if (j->has_partition && j->partition < p->s.part_cnt && !j->topic.len)
 		return j->partition;
@@ -201,13 +209,24 @@ static int decode(const struct producer *p, const char *data, size_t len, struct
 	return 0;
 }
 
+static int check_partition(const struct producer *p, const struct json_record *j,
+			   struct be_why *why)
+{
+	if (!j->has_partition || j->topic.len || j->partition < p->s.part_cnt ||
+	    named_partition(p) != UINT32_MAX)
+		return 0;
+	return sentence_fail(why->text, -EINVAL,
+			     "no partition %u: the topic had %u at this producer's first write",
+			     j->partition, p->s.part_cnt);
+}
+
 static int check(struct producers *all, const struct producer *p, const struct lines *l,
 		 struct be_why *why)
 {
 	int r = 0;
 
 	for (uint32_t i = 0; !r && i < l->cnt; i++)
-		r = batch_check_record(p->topic, &l->recs[i], l->jsons[i].is_loose_time,
+		r = check_partition(p, &l->jsons[i], why) ?: batch_check_record(p->topic, &l->recs[i], l->jsons[i].is_loose_time,
 				       all->host->now_ms, why)
 			    ?: topic_check_home(p->topic, l->parts[i], &l->recs[i], why);
 	return r;

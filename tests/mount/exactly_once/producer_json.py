@@ -56,6 +56,9 @@ with Broker() as broker:
     assert_eq([(None, "no key")], sum(stored("t"), []))
     append("t/producers/b@3.json", line(0))
     assert_eq([("k0", "0 ")], [r for r in stored("t")[3] if r[0]])
+    with opened(FILE, os.O_WRONLY | os.O_APPEND) as fd:
+        assert_errno("EINVAL", os.write, fd, b'{"partition":4,"value":"nowhere"}\n')
+    assert_errors_line("no partition 4")
     assert_eq(["a.json", "b@3.json"], sorted(os.listdir(topic("t/producers"))))
     os.rmdir(topic("t"))
     make_topic("t", 4)
