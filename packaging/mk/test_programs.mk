@@ -67,7 +67,7 @@ $(B)/tests/mount/gated: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	store_open round_turn round_tick fsync fdatasync sync_file_range fallocate64 mkdirat \
 	part_append pread64)
 $(B)/tests/mount/aborting: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
-	group_offset_put part_append disk_writev)
+	group_offset_put part_append segment_write)
 $(addprefix $(B)/tests/mount/,traced newer gated aborting): $(B)/%: $(B)/daemon/process/main.o \
 		$(B)/%.o $(TESTLIB) $(call archives,daemon)
 	$(call link,daemon)

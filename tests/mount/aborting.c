@@ -4,7 +4,7 @@
  */
 #include "daemon/coordinators/core/group.h"
 #include "replication/part.h"
-#include "store/log/plog.h"
+#include "store/log/segment.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -20,7 +20,7 @@ static bool triggers(const void *data, size_t len, const char *marker)
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names.
 __typeof__(group_offset_put) __real_group_offset_put, __wrap_group_offset_put;
 __typeof__(part_append) __real_part_append, __wrap_part_append;
-__typeof__(disk_writev) __real_disk_writev, __wrap_disk_writev;
+__typeof__(segment_write) __real_segment_write, __wrap_segment_write;
 
 /* The offset is already in the log, so every load of the group aborts too. */
 int __wrap_group_offset_put(struct group *g, const struct group_offset *o)
@@ -40,12 +40,13 @@ int __wrap_part_append(struct be_partition *p, const struct part_payload *what,
 }
 
 /* The next process replays the write. */
-int __wrap_disk_writev(struct disk *d, int fd, const struct iovec *iov, int cnt, uint64_t pos)
+int __wrap_segment_write(struct segment *seg, const struct buf *meta, const struct iovec *iov,
+			 int cnt, bool may_defer)
 {
 	static volatile int *volatile nowhere;
 
 	if (cnt && triggers(iov->iov_base, iov->iov_len, "poison-write"))
 		*nowhere = 1; // NOLINT(clang-analyzer-core.NullDereference): the injected bug.
-	return __real_disk_writev(d, fd, iov, cnt, pos);
+	return __real_segment_write(seg, meta, iov, cnt, may_defer);
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
