@@ -811,7 +811,8 @@ MUST_CHECK int part_cut(struct be_partition *p, uint64_t from, int64_t from_off,
  * read of any partition. -ENODATA before the view's end proves that no record is left up to that
  * end. Code outside the mount reads through a cursor instead (part_cursor.h). */
 MUST_CHECK int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
-/* Gets a batch of a single broker that the view hides until its sync. It may block. */
+/* Gets a batch that the view hides until its sync, or until this replica learns that it is
+ * committed. The caller must know that the offset was acknowledged. It may block. */
 bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct batch **ret);
 /* The same, but may return batch.compressed instead of the records. */
 MUST_CHECK int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret);

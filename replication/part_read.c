@@ -632,7 +632,9 @@ int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
 
 bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct batch **ret)
 {
-	return p->shows_synced && offset >= part_view(p)->end && !plog_batch(p->log, offset, ret);
+	const bool may_have = p->replica ? p->is_open && !p->far && p->log : p->shows_synced;
+
+	return may_have && offset >= part_view(p)->end && !plog_batch(p->log, offset, ret);
 }
 
 int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret)

@@ -38,6 +38,15 @@ with Cluster() as cluster:
         assert_errno("EINVAL", os.pwrite, fd, b"onE", 0)
         put_at(fd, 4, b"two\nthree\nfo")
         assert_eq(16, os.fstat(fd).st_size)
+    # The coordinator compares a resent line even if its replica has not seen it committed yet.
+    cluster[1].append("cluster/control", b"create resent num.partitions=3\n")
+    cluster.wait_in_sync("resent")
+    for number in range(3):
+        with opened(cluster[1].path(f"topics/resent/producers/a{number}@{number}"),
+                    os.O_WRONLY) as fd:
+            for pos in range(0, 40, 4):
+                put_at(fd, pos, b"abc\n")
+                assert_errno("EINVAL", os.pwrite, fd, b"abC", pos)
     # A writer on another mount fences the first, and can append without knowing the position.
     with opened(file[0], os.O_WRONLY) as first, \
             opened(file[1], os.O_WRONLY | os.O_APPEND) as second:
