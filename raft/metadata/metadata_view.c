@@ -22,7 +22,7 @@ void metadata_make_view(struct metadata *md)
 
 		if (!t->remote) {
 			metadata_count_partitions(md, t, false);
-			catalog_remove(&md->topics, &t->entry);
+			metadata_unlink_topic(md, t);
 			metadata_free_topic(t);
 		} else if (t->partitions) {
 			keep_replication(md, t);
