@@ -213,8 +213,8 @@ static void a_repair_brings_back_no_deleted_key(struct program *p)
 				"cleanup.policy=compact\nmin.cleanable.dirty.ratio=0\n"
 				"segment.bytes=1024\ndelete.retention.ms=1000\n"));
 	put_key(p, '0', "deleted\n");
-	for (char key = 'a'; key <= 'z'; key++) {
-		put_key(p, key, "value\n");
+	for (int key = 'a'; key <= 'z'; key++) {
+		put_key(p, (char)key, "value\n");
 		if (key == 'm')
 			script_put(p, "t/all.json", "{\"key\":\"0\",\"value\":null}\n");
 	}
