@@ -60,6 +60,13 @@ bool cluster_is_live(struct host *host, uint32_t node)
 	return m && m->is_live;
 }
 
+uint64_t cluster_incarnation(const struct host *host, uint32_t node)
+{
+	const struct metadata_broker *m = metadata_find_broker(host_metadata(host), node);
+
+	return m ? m->incarnation : 0;
+}
+
 bool cluster_is_lost(const struct host *host, uint32_t node)
 {
 	const struct cluster *c = host->cluster;

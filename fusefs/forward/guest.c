@@ -289,6 +289,7 @@ static struct guest *guest_new(struct fs *fs, uint32_t node, uint64_t session)
 	*g = (struct guest){ .fs = fs, .node = node, .session = session };
 	g->transport =
 		(struct fs_transport){ fs, FROM_GUEST, .reply = on_reply, .notify = on_notify };
+	g->incarnation = cluster_incarnation(fs->host, node);
 	g->pid_base = choose_pid_base(fs, node);
 	list_init(&g->link);
 	list_init(&g->files);
@@ -373,12 +374,20 @@ static bool has_lost_member(const struct guest *g)
 	return false;
 }
 
+/* One round can apply both the end of a broker's session and its next registration. The new process
+ * may never send a request that would end the old one's guest. */
+static bool has_left(const struct guest *g)
+{
+	return !cluster_is_live(g->fs->host, g->node) ||
+	       cluster_incarnation(g->fs->host, g->node) != g->incarnation;
+}
+
 void guest_step(struct fs *fs)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &fs->guests) {
 		struct guest *g = LIST_ENTRY(pos, struct guest, link);
 
-		if (!is_here(fs, g->session) || !cluster_is_live(fs->host, g->node) ||
+		if (!is_here(fs, g->session) || has_left(g) ||
 		    (fs->has_lost_members && has_lost_member(g)))
 			guest_end(g);
 		if (g->has_closed)

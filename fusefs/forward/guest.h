@@ -15,8 +15,9 @@ struct guest {
 	uint32_t node;
 	char host[GUEST_HOST_LEN]; /* "" until it has opened a file */
 	uint64_t session;
-	uint32_t pid_base;  /* added to the IDs of its processes; 0: all ranges were taken */
-	bool is_restricted; /* by its certificate, so its permissions are checked here */
+	uint64_t incarnation; /* of its broker, as registered when the session began */
+	uint32_t pid_base;    /* added to the IDs of its processes; 0: all ranges were taken */
+	bool is_restricted;   /* by its certificate, so its permissions are checked here */
 	bool is_ending;
 	bool has_closed; /* a file may have is_closed set */
 	uint64_t oldest; /* the guest's oldest unanswered request, as last reported */

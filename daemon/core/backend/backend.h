@@ -202,6 +202,8 @@ void be_space(struct host *host, uint64_t *ret_total, uint64_t *ret_free);
 
 /* ---- Forwarding in a cluster ---- */
 bool cluster_is_live(struct host *host, uint32_t node);
+/* Changes when the broker registers after a restart. It is 0 for a client-only mount. */
+uint64_t cluster_incarnation(const struct host *host, uint32_t node);
 /* To the mount of another broker, or of this one. May be lost. */
 void cluster_remote(struct host *host, uint32_t node, const struct remote_head *head,
 		    const void *data, size_t len);
