@@ -225,10 +225,14 @@ static int check(struct producers *all, const struct producer *p, const struct l
 {
 	int r = 0;
 
-	for (uint32_t i = 0; !r && i < l->cnt; i++)
-		r = check_partition(p, &l->jsons[i], why) ?: batch_check_record(p->topic, &l->recs[i], l->jsons[i].is_loose_time,
-				       all->host->now_ms, why)
-			    ?: topic_check_home(p->topic, l->parts[i], &l->recs[i], why);
+	for (uint32_t i = 0; !r && i < l->cnt; i++) {
+		r = check_partition(p, &l->jsons[i], why);
+		if (!r)
+			r = batch_check_record(p->topic, &l->recs[i], l->jsons[i].is_loose_time,
+					       all->host->now_ms, why);
+		if (!r)
+			r = topic_check_home(p->topic, l->parts[i], &l->recs[i], why);
+	}
 	return r;
 }
 
