@@ -294,7 +294,11 @@ void tiering_on_disk(struct disk_req *req)
 	struct tiering *all = j->all;
 
 	all->call_cnt--;
-	job_continue(j);
+	/* A failed request has not run the call, so the job has no result to continue with. */
+	if (req->res < 0)
+		job_end(j, (int)req->res);
+	else
+		job_continue(j);
 	/* The oldest job gets the next turn. */
 	LIST_FOREACH(pos, &all->jobs) {
 		j = LIST_ENTRY(pos, struct tier_job, link);
