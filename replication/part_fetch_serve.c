@@ -304,7 +304,7 @@ static bool defer(struct part_replica *pr, unsigned i)
 	return true;
 }
 
-/* Whether nobody waits to learn that the follower has these records before they are synced. */
+/* Whether no request needs to know that the follower has these records before they are synced. */
 static bool is_patient(const struct part_replica *pr, unsigned i, size_t len)
 {
 	const struct follower *to = &pr->followers[i];

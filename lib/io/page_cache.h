@@ -1,7 +1,7 @@
 /*
  * Tells whether a file's bytes are in the page cache, and whether they have stayed there.
  *
- * The kernel does not report the second, but an evicted page returns only if somebody loads it. A
+ * The kernel does not report the second, but an evicted page returns only if a process loads it. A
  * *watched* file had no other open descriptor when its watch began, and inotify reports every later
  * one. The owner reports the misses of its own descriptor. While neither has happened, each cached
  * page that was written during the watch still has the bytes that the owner wrote.

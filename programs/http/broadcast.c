@@ -86,7 +86,7 @@ static enum gathered gather(struct broadcast *b, struct delivery *d)
 	return GATHERED_PART;
 }
 
-/* Returns whether the broadcast goes on. Otherwise it has no subscribers and takes none. */
+/* Returns whether the broadcast continues. If not, it has no subscribers and accepts none. */
 static bool deliver(struct broadcast *b, const struct delivery *d, bool is_last)
 {
 	const struct broadcast_record *records = (const void *)d->records.data;

@@ -4,7 +4,7 @@
 
 #include "programs/http/lane.h"
 
-/* What a connection has requested so far. A zeroed struct is valid. */
+/* The history of a connection's requests. A zeroed struct is valid. */
 struct repeat {
 	struct buf target;	/* of the current request, as it was sent */
 	struct lane_head head;	/* of the last request, if that could have used a lane */

@@ -20,9 +20,9 @@ void verify_fault(struct verify *v, const char *file, uint64_t pos, const char *
 /* "note: FILE: sentence". */
 void verify_note(struct verify *v, const char *file, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /*
- * disk_read_file(). What is no file, has more than max bytes or cannot be read is told as a fault,
- * and the rest of the directory is still to be looked at: -EBADF. -ENOENT, -ENOMEM and others are
- * not told.
+ * disk_read_file(). Reports a fault and returns -EBADF if the entry is not a file, is larger than
+ * max or cannot be read; verification can then continue. -ENOENT, -ENOMEM and others are
+ * not reported.
  */
 MUST_CHECK int verify_read(struct verify *v, struct disk *d, const char *path, size_t max,
 			   struct buf *b);

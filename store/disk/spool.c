@@ -21,7 +21,7 @@
 #define HEAD_TAIL 16U
 #define ENTRY_LEN 32U
 #define NAME_ENTRY_MAX (ENTRY_LEN + TOPIC_DIR_MAX + 8U)
-/* A longer write is no cheaper for each byte, and would hold up the event loop for longer. */
+/* A longer write would cost the same per byte, and would block the event loop for longer. */
 #define RUN_LEN_MAX ((uint32_t)MIB)
 #define IOV_CNT_MAX 1024U
 

@@ -271,7 +271,7 @@ void group_on_access(struct group *g, uint32_t slot, const char *topic, bool may
 		m->denied_cnt--;
 		memmove(m->denied + i, m->denied + i + 1, (m->denied_cnt - i) * sizeof(*m->denied));
 	} else {
-		/* It is decided: somebody must not read it. */
+		/* The decision is final: read access is denied. */
 		ARRAY_RESERVE_FUNDED(m->denied, m->denied_cnt, m->denied_cap, 4);
 		ARRAY_OPEN_GAP(m->denied, m->denied_cnt, i);
 		m->denied[i] = t;

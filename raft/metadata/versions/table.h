@@ -41,7 +41,7 @@
 	X(SHARE_ITEMS, 12) /* Requests about share groups are forwarded as items */ \
 	X(SPOOL, 12) /* A busy broker keeps recent appends in the file `spool` */ \
 	X(PURGED_END, 12) /* "A repair waits for the compaction of the other replica" */ \
-	X(QUIET_REPLICATION, 12) /* Replicas skip the messages that nobody waits for */ \
+	X(QUIET_REPLICATION, 12) /* Replicas skip messages that no request waits for */ \
 	X(PRIVATE_LOGINS, 12) /* "`logins private`" */
 
 /* enum wire_kind */
