@@ -32,6 +32,8 @@
 /* The transport's turn ends after this many reads. */
 #define READS_MAX 8U
 #define IDLE_MS 1000
+/* While data arrives, its sender gets a sign of life this often. */
+#define PROGRESS_MS 1000
 /* How long the channels of a stopping broker have to pass on its last responses. */
 #define LINGER_MS 2000
 
@@ -67,9 +69,10 @@ struct mux {
 	size_t pong_len, masks_len;
 	bool owes_pong;
 
-	bool is_bulk;	/* a read has filled SMALL_LEN since the last idle time */
-	bool is_tight;	/* may_buffer() has refused */
-	bool is_paused; /* the transport is not read */
+	bool is_bulk;	       /* a read has filled SMALL_LEN since the last idle time */
+	bool is_tight;	       /* may_buffer() has refused */
+	bool is_paused;	       /* the transport is not read */
+	size_t unanswered_len; /* the bytes that were received after sent_ms */
 	int64_t now_ms, received_ms, sent_ms;
 	int64_t ping_ms, idle_due_ms, end_due_ms; /* 0: none */
 };
@@ -131,6 +134,7 @@ static int write_output(struct mux *m)
 		if (len <= 0)
 			return len == -EAGAIN || len == -EINTR ? 0 : (int)len ?: -EPIPE;
 		m->sent_ms = m->now_ms;
+		m->unanswered_len = 0;
 		m->out_pos += (size_t)len;
 		if (m->out_pos == m->out.len)
 			m->out_pos = m->out.len = 0;
@@ -446,6 +450,7 @@ static int read_transport(struct mux *m)
 		if (!len)
 			break;
 		m->received_ms = m->now_ms;
+		m->unanswered_len += len;
 		m->ping_ms = 0;
 		m->is_bulk |= len == max;
 		r = take_input(m, len) ?: r;
@@ -458,12 +463,14 @@ static int read_transport(struct mux *m)
 
 static int keep_alive(struct mux *m)
 {
+	const int64_t quiet_ms = m->unanswered_len >= SMALL_LEN ? PROGRESS_MS : m->o.silence_ms / 2;
+
 	if (m->now_ms - m->received_ms >= m->o.silence_ms)
 		return m->is_paused ? -ENOBUFS : -ETIMEDOUT;
 	if (m->now_ms - m->received_ms >= m->o.silence_ms / 3)
 		mux_ping(m);
 	/* On a slow link, the peer's ping can wait behind its data for longer than its patience. */
-	if (!m->out.len && m->now_ms - m->sent_ms >= m->o.silence_ms / 2)
+	if (!m->out.len && m->now_ms - m->sent_ms >= quiet_ms)
 		put_control(m, WEBSOCKET_PONG, "", 0);
 	return 0;
 }
