@@ -9,9 +9,9 @@ programs/client_TESTS := test_cgroup.c test_refusal.c test_text.c
 programs/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections \
 	gateway_mount_*
 
-# A thin client's connection to the HTTP gateways.
+# A thin client's connection to the HTTP gateways. It loads libcurl at run time.
 FOLDERS += programs/bridge
-programs/bridge_SRC := bridge.c dial.c login.c transport.c url.c
+programs/bridge_SRC := bridge.c dial.c libcurl.c login.c transport.c url.c
 programs/bridge_USES := lib/protocol lib/record lib/net programs/client lib/io/bundle.h \
 	lib/io/thread.h
 programs/bridge_LIBS := -lssl -lcrypto -lpthread

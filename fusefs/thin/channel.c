@@ -10,6 +10,7 @@
 #include "fusefs/thin/thin_impl.h"
 
 #include "fusefs/session_describe.h"
+#include "lib/base/hash.h"
 #include "lib/base/log.h"
 
 #include <stdio.h>
@@ -274,6 +275,17 @@ static bool may_pass(int err)
 	       err == -ECONNREFUSED;
 }
 
+/* Each new cause is logged, because it may need the user's help. */
+static void note_outage(struct thin_mount *m, int err, const char *text)
+{
+	const uint64_t cause = hash_xxh3(text, strlen(text));
+
+	if (!m->is_down || cause != m->outage_cause)
+		LOG_AT(LOG_WARN, "mount", err, "waiting for a broker: %s", text);
+	m->outage_cause = cause;
+	m->is_down = true;
+}
+
 void tm_channel_reject(struct tm_channel *ch, int err, struct word message)
 {
 	struct list calls;
@@ -282,10 +294,8 @@ void tm_channel_reject(struct tm_channel *ch, int err, struct word message)
 	if (!message.len)
 		message = word_of(strerror(-err));
 	snprintf(text, sizeof(text), "%.*s", (int)message.len, message.text);
-	if (may_pass(err) && !ch->is_welcomed && !ch->m->is_down && ch->m->session) {
-		LOG_AT(LOG_WARN, "mount", err, "waiting for a broker: %s", text);
-		ch->m->is_down = true;
-	}
+	if (may_pass(err) && !ch->is_welcomed && ch->m->session)
+		note_outage(ch->m, err, text);
 	/* One file that a running broker keeps rejecting must not hold up the whole mount. */
 	if (ch->is_welcomed && first_call(ch) && ch->m->now_ms - ch->dial_ms >= TM_OUTAGE_MS)
 		list_remove(&LIST_ENTRY(ch->calls.prev, struct tm_call, link)->barrier_link);

@@ -164,6 +164,7 @@ struct thin_mount {
 	int64_t now_ms, tick_ms, refresh_ms;
 	int end; /* the error of session_step() */
 	bool is_stopping, is_down;
+	uint64_t outage_cause;	 /* the hash of the last message about it */
 	struct session_why *why; /* until the first response */
 	int start_err;
 

@@ -5,6 +5,8 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
 
 /* Prepares a context for non-blocking sockets, and makes it verify the server. */
 static inline void tls_client_configure(SSL_CTX *ctx)
@@ -26,13 +28,18 @@ static inline bool tls_client_set_host(SSL *ssl, const char *host, bool verifies
 {
 	ASN1_OCTET_STRING *ip = a2i_IPADDRESS(host);
 	bool is_ip = ip;
+	char name[256];
+	size_t len = strlen(host);
 
 	ASN1_OCTET_STRING_free(ip);
 	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
 	if (is_ip)
 		return !verifies || X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1;
-	return SSL_set_tlsext_host_name(ssl, host) == 1 &&
-	       (!verifies || SSL_set1_host(ssl, host) == 1);
+	/* The final dot of a host name concerns only DNS. */
+	len -= len && host[len - 1] == '.';
+	return snprintf(name, sizeof(name), "%.*s", (int)len, host) < (int)sizeof(name) &&
+	       SSL_set_tlsext_host_name(ssl, name) == 1 &&
+	       (!verifies || SSL_set1_host(ssl, name) == 1);
 }
 
 #endif

@@ -10,10 +10,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <openssl/ssl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -24,6 +24,11 @@
 #define REFRESH_MS 1000
 /* The login is repeated, because the gateway may have been unable to verify it. */
 #define LOGIN_MS 60000
+/* How long a login that has worked may be rejected before that is final, if it comes from a file.
+ */
+#define ROTATION_MS 15000
+/* A gateway limits the failed logins of an address, which other clients may share. */
+#define ROTATION_RETRY_MS 5000
 /* The largest write fits into a channel, if the kernel allows that. */
 #define CHANNEL_BUFFER_LEN (1024 * 1024)
 
@@ -39,9 +44,12 @@ struct bridge {
 	struct buf urls;		   /* struct bridge_url */
 	size_t turn;			   /* the number of attempts, which selects the next URL */
 	const struct bridge_url *accepted; /* the last URL that has accepted the login, or NULL */
+	bool has_tls;			   /* for any URL */
 	struct bridge_login login;
-	SSL_CTX *tls; /* NULL if no URL needs it */
 	struct transport transport;
+	struct refusal failure; /* of the last round */
+	/* Monotonic times, which are 0 unless a gateway has rejected a login that had worked. */
+	int64_t final_ms, retry_ms;
 };
 
 static size_t url_cnt(const struct bridge *b)
@@ -135,34 +143,74 @@ int64_t bridge_probe_ms(struct bridge *b)
 
 /* ---- The connection ---- */
 
-/* Tries each URL once. If all fail, it rejects the waiting channels with every reason. */
-static bool dial_round(struct bridge *b)
+/* Tries each URL once. If all fail, b->failure has every reason. */
+static enum dial_result dial_round(struct bridge *b)
 {
-	struct refusal r = { 0 };
-	char reasons[sizeof(r.detail)] = "";
+	enum dial_result verdict = DIAL_FAILED;
+	char reasons[sizeof(b->failure.detail)] = "";
 	int err = EPROTONOSUPPORT;
 
-	/* If a rotation has replaced only some of the files, the previous ones stay in use. */
-	if (b->tls && b->turn)
-		transport_load_tls(&b->login.options, &b->tls, &r);
 	for (size_t i = 0; i < url_cnt(b) && !b->must_quit; i++) {
 		const struct bridge_url *url = url_at(b, b->turn++);
+		struct refusal r = { 0 };
+		const enum dial_result result = bridge_dial(&b->transport, url, &b->login, &r);
 		size_t len = strlen(reasons);
 
-		bridge_login_refresh(&b->login);
-		if (bridge_dial(&b->transport, url, b->tls, &b->login, &r)) {
+		if (result == DIAL_CONNECTED) {
 			b->accepted = url;
-			return true;
+			return result;
 		}
-		/* Another gateway may be misconfigured, which must not turn an outage into an exit.
-		 */
-		if (b->accepted ? url == b->accepted : err != EACCES && r.err != EPROTONOSUPPORT)
+		/* Another gateway may be misconfigured, so only this one can end the client. */
+		if (url == b->accepted)
+			verdict = result;
+		if (err != EACCES && r.err != EPROTONOSUPPORT)
 			err = r.err;
-		snprintf(reasons + len, sizeof(reasons) - len, "%s%.*s: %.400s", len ? "; " : "",
-			 (int)url->text.len, url->text.text, r.detail);
+		snprintf(reasons + len, sizeof(reasons) - len, "%s%s: %.400s", len ? "; " : "",
+			 url->text, r.detail);
+	}
+	/* A proxy that restarts, or has no backend, can send any status or certificate. */
+	if (b->accepted)
+		err = verdict == DIAL_REJECTED ? EACCES : EHOSTUNREACH;
+	refuse(&b->failure, err, "%s", reasons);
+	return verdict;
+}
+
+/* Turns a rejection into an outage for as long as the login's file may just be late. */
+static void await_rotation(struct bridge *b)
+{
+	const char *path = b->login.secret_file ?: b->login.options.cert_file;
+	const int64_t now_ms = clock_read_ms(CLOCK_MONOTONIC);
+	const struct refusal rejection = b->failure;
+
+	b->final_ms = b->final_ms ?: now_ms + ROTATION_MS;
+	if (!path || now_ms >= b->final_ms)
+		return;
+	b->retry_ms = MIN(now_ms + ROTATION_RETRY_MS, b->final_ms);
+	refuse(&b->failure, EHOSTUNREACH, "%.400s; waiting up to %d seconds for %s to change",
+	       rejection.detail, ROTATION_MS / 1000, path);
+}
+
+/* If it fails, it rejects the waiting channels. */
+static bool log_in(struct bridge *b)
+{
+	bool has_changed = bridge_login_refresh(&b->login);
+
+	has_changed |= b->has_tls && bridge_login_load_pems(&b->login, &(struct refusal){ 0 });
+	if (has_changed || clock_read_ms(CLOCK_MONOTONIC) >= b->retry_ms) {
+		switch (dial_round(b)) {
+		case DIAL_CONNECTED:
+			b->final_ms = b->retry_ms = 0;
+			return true;
+		case DIAL_REJECTED:
+			await_rotation(b);
+			break;
+		case DIAL_FAILED:
+			b->retry_ms = 0;
+			break;
+		}
 	}
 	for (int fd; (fd = take_channel(b)) >= 0;)
-		reject_channel(fd, -err, reasons);
+		reject_channel(fd, -b->failure.err, b->failure.detail);
 	return false;
 }
 
@@ -229,7 +277,7 @@ static void *run(void *bridge)
 		int64_t start_ms = clock_read_ms(CLOCK_BOOTTIME), left_ms;
 
 		b->asked_ms = start_ms;
-		if (dial_round(b)) {
+		if (log_in(b)) {
 			serve(b);
 			delay_ms = 0;
 		}
@@ -243,20 +291,21 @@ static void *run(void *bridge)
 
 /* ---- Setup ---- */
 
-static bool set_up_tls(struct bridge *b, struct refusal *r)
+static bool load_pems(struct bridge *b, struct refusal *r)
 {
-	/* The process may exit while the thread uses the library. */
-	OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+	struct refusal failure = { 0 };
+
 	for (size_t i = 0; i < url_cnt(b); i++)
-		if (url_at(b, i)->has_tls)
-			return transport_load_tls(&b->login.options, &b->tls, r);
-	return true;
+		b->has_tls |= url_at(b, i)->has_tls;
+	if (b->has_tls)
+		bridge_login_load_pems(&b->login, &failure);
+	return !failure.err || refuse(r, failure.err, "%s", failure.detail);
 }
 
 static bool start_thread(struct bridge *b, struct refusal *r)
 {
-	b->has_thread =
-		b->wake_fd >= 0 && b->transport.quit_fd >= 0 && !thread_start(&b->thread, run, b);
+	b->has_thread = b->wake_fd >= 0 && transport_init(&b->transport) &&
+			!thread_start(&b->thread, run, b);
 	return b->has_thread || refuse(r, ENOMEM, "not enough resources to start");
 }
 
@@ -270,9 +319,9 @@ struct bridge *bridge_new(const struct bridge_options *o, struct refusal *r)
 	}
 	pthread_mutex_init(&b->lock, NULL);
 	b->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	b->transport = (struct transport){ .fd = -1, .quit_fd = eventfd(0, EFD_CLOEXEC) };
-	if (bridge_urls_parse(bridge_urls(o) ?: "", &b->urls, r) &&
-	    bridge_login_init(&b->login, o, r) && set_up_tls(b, r) && start_thread(b, r))
+	b->transport.quit_fd = -1;
+	if (libcurl_load(r) && bridge_urls_parse(bridge_urls(o) ?: "", &b->urls, r) &&
+	    bridge_login_init(&b->login, o, r) && load_pems(b, r) && start_thread(b, r))
 		return b;
 	bridge_free(b);
 	return NULL;
@@ -292,11 +341,9 @@ void bridge_free(struct bridge *b)
 		close(fd);
 	if (b->wake_fd >= 0)
 		close(b->wake_fd);
-	if (b->transport.quit_fd >= 0)
-		close(b->transport.quit_fd);
-	SSL_CTX_free(b->tls);
-	buf_erase(&b->login.authorization);
-	buf_fini(&b->urls);
+	transport_fini(&b->transport);
+	bridge_login_fini(&b->login);
+	bridge_urls_fini(&b->urls);
 	buf_fini(&b->waiting);
 	free(b);
 }

@@ -25,11 +25,15 @@ void bridge_free(struct bridge *b);
 /*
  * Opens a channel without waiting. Returns a blocking socket that the caller owns, or a negative
  * errno. The caller sends no hello, and waits for the welcome (lib/protocol/socket.h). If a whole
- *round of attempts fails, the welcome has a message and one of these errors:
+ * round of attempts fails, the welcome has a message and one of these errors:
  *
  *	EHOSTUNREACH     no gateway is available at the moment
  *	EACCES           the login was rejected, or the gateway's certificate is not trusted
  *	EPROTONOSUPPORT  no gateway supports this version
+ *	EINVAL           a certificate or a key cannot be loaded
+ *
+ * Once a URL has worked, every failure is EHOSTUNREACH, except that a gateway's own rejection of
+ *the login is EACCES. If the login comes from a file, that file first gets some time to change.
  *
  * Failed rounds are spaced out, so the caller may try again at once.
  */

@@ -1,20 +1,19 @@
 /* The client's side of the WebSocket handshake (RFC 6455, section 4.1). */
-#include "lib/base/clock.h"
 #include "programs/bridge/bridge_impl.h"
 
+#include "lib/base/word_parse.h"
 #include "lib/protocol/thin.h"
 #include "lib/protocol/websocket.h"
 #include "programs/client/text.h"
 
 #include <ctype.h>
-#include <netdb.h>
+#include <errno.h>
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
 
-/* The time for one address, from connect() to the end of the response. */
-#define DIAL_MS 5000
 /* The bound for a response's headers, and for the body of an error. */
 #define RESPONSE_MAX 8192U
 #define KEY_LEN 24
@@ -48,8 +47,8 @@ static bool send_request(struct transport *t, const struct bridge_url *url, cons
 		   "Sec-WebSocket-Version: 13\r\n"
 		   "Sec-WebSocket-Protocol: " THIN_PROTOCOL "\r\n"
 		   "Sec-WebSocket-Key: %s\r\n",
-		   (int)url->prefix.len, url->prefix.text, (int)url->authority.len,
-		   url->authority.text, key);
+		   (int)url->prefix.len, url->prefix.len ? (const char *)url->prefix.data : "",
+		   (int)url->authority.len, (const char *)url->authority.data, key);
 	if (authorization->len)
 		buf_printf(&text, "Authorization: %.*s\r\n", (int)authorization->len,
 			   (const char *)authorization->data);
@@ -61,7 +60,7 @@ static bool send_request(struct transport *t, const struct bridge_url *url, cons
 		good = len > 0 || transport_wait(t, len, r);
 		pos += (size_t)MAX(len, 0);
 	}
-	buf_fini(&text);
+	buf_erase(&text);
 	return good;
 }
 
@@ -104,37 +103,75 @@ static struct word find_header(const char *headers, const char *start)
 	return (struct word){ value, strcspn(value, " \t\r\n") };
 }
 
-/* Appends the message of a problem+json body, if the response has one. */
-static void receive_detail(struct transport *t, const char *headers, struct buf *out)
+/* Returns the size in the next line of a chunked body that has one, or 0. */
+static size_t receive_chunk_len(struct transport *t)
 {
-	uint64_t len = word_uint(find_header(headers, "\nContent-Length:"));
-	char body[RESPONSE_MAX] = "";
-	struct scan s;
+	char line[64] = "";
 
-	if (len > sizeof(body) || !receive_all(t, body, len, &(struct refusal){ 0 }))
-		return;
-	scan_init(&s, body, len);
-	scan_open(&s, '{');
-	if (scan_find(&s, "detail"))
-		scan_text(&s, "expected a string", out);
-	for (size_t i = 0; i < out->len; i++)
-		if (iscntrl(out->data[i]))
-			out->data[i] = ' ';
+	for (size_t len = 0; len < sizeof(line) - 1; len++) {
+		if (!receive_all(t, line + len, 1, &(struct refusal){ 0 }))
+			break;
+		/* The previous chunk ends with an empty line. */
+		if (line[len] == '\n' && len > 1)
+			return strtoul(line, NULL, 16);
+	}
+	return 0;
 }
 
-static bool refuse_status(struct transport *t, const char *headers, unsigned status,
-			  const struct bridge_login *login, struct refusal *r)
+/* Returns the length of the part that has arrived and fits. A proxy may have changed the way in
+ * which the body ends. */
+static size_t receive_body(struct transport *t, const char *headers, char ret[RESPONSE_MAX])
+{
+	const struct word announced = find_header(headers, "\nContent-Length:");
+	const bool is_chunked = find_header(headers, "\nTransfer-Encoding:").len;
+	uint64_t left = is_chunked ? 0 : announced.len ? word_uint(announced) : RESPONSE_MAX;
+	size_t len = 0;
+
+	for (; len < RESPONSE_MAX; len++, left--) {
+		if (!left && is_chunked)
+			left = receive_chunk_len(t);
+		if (!left || !receive_all(t, ret + len, 1, &(struct refusal){ 0 }))
+			break;
+	}
+	return len;
+}
+
+/* Appends the message of a problem+json body, and returns whether a gateway has written it. Proxies
+ * can use that format too, but only a gateway, of any release, adds the field "outcome". */
+static bool receive_problem(struct transport *t, const char *headers, struct buf *detail)
+{
+	char body[RESPONSE_MAX];
+	struct scan s;
+	size_t len;
+
+	if (!word_starts_with(find_header(headers, "\nContent-Type:"), "application/problem+json"))
+		return false;
+	len = receive_body(t, headers, body);
+	scan_init(&s, body, len);
+	if (scan_open(&s, '{') && scan_find(&s, "detail"))
+		scan_text(&s, "expected a string", detail);
+	for (size_t i = 0; i < detail->len; i++)
+		if (iscntrl(detail->data[i]))
+			detail->data[i] = ' ';
+	scan_init(&s, body, len);
+	return scan_open(&s, '{') && scan_find(&s, "outcome");
+}
+
+static enum dial_result refuse_status(struct transport *t, const char *headers, unsigned status,
+				      const struct bridge_login *login, struct refusal *r)
 {
 	const char *what = "the server does not accept this client; check the URL, the gateway's "
 			   "version, and that proxies pass WebSockets";
 	struct buf detail = { 0 };
+	const bool is_gateway = receive_problem(t, headers, &detail);
+	const bool is_denied = status == 401 || status == 403;
 	int err = EPROTONOSUPPORT;
 
-	if (status == 401 && !login->authorization.len && !login->options.cert_file)
-		return refuse(r, EACCES,
-			      "a login is required; use --token-file, --user or --cert-file");
-	if (status == 401 || status == 403) {
-		what = "the login was rejected";
+	if (status == 401 && !login->authorization.len && !login->options.cert_file) {
+		what = "a login is required; use --token-file, --user or --cert-file";
+		err = EACCES;
+	} else if (is_denied) {
+		what = is_gateway ? "the login was rejected" : "a proxy has rejected the request";
 		err = EACCES;
 	} else if (status == 408 || status == 429 || status >= 500) {
 		what = "the gateway is unavailable";
@@ -142,57 +179,61 @@ static bool refuse_status(struct transport *t, const char *headers, unsigned sta
 	} else if (status / 100 == 3) {
 		what = "redirects are not followed; use the gateway's own URL";
 	}
-	receive_detail(t, headers, &detail);
 	refuse(r, err, "%s (HTTP %u%s%.*s)", what, status, detail.len ? ": " : "", (int)detail.len,
 	       detail.len ? (const char *)detail.data : "");
 	buf_fini(&detail);
-	return false;
+	return is_gateway && is_denied ? DIAL_REJECTED : DIAL_FAILED;
 }
 
-static bool upgrade(struct transport *t, const struct bridge_url *url,
-		    const struct bridge_login *login, struct refusal *r)
+static enum dial_result upgrade(struct transport *t, const struct bridge_url *url,
+				const struct bridge_login *login, struct refusal *r)
 {
 	char key[KEY_LEN + 1], accept[ACCEPT_LEN + 1], headers[RESPONSE_MAX] = "";
 	unsigned status;
 
-	if (!make_key(key, accept))
-		return refuse(r, EHOSTUNREACH, "cannot create a WebSocket key");
+	if (!make_key(key, accept)) {
+		refuse(r, EHOSTUNREACH, "cannot create a WebSocket key");
+		return DIAL_FAILED;
+	}
 	if (!send_request(t, url, key, &login->authorization, r) || !receive_headers(t, headers, r))
-		return false;
+		return DIAL_FAILED;
 	status = (unsigned)word_uint((struct word){ headers + strlen("HTTP/1.1 "), 3 });
 	if (status != 101)
 		return refuse_status(t, headers, status, login, r);
-	return (word_is(find_header(headers, "\nSec-WebSocket-Accept:"), accept) &&
-		word_is(find_header(headers, "\nSec-WebSocket-Protocol:"), THIN_PROTOCOL) &&
-		!find_header(headers, "\nSec-WebSocket-Extensions:").len) ||
-	       refuse(r, EPROTONOSUPPORT, "the server's WebSocket is not " THIN_PROTOCOL);
+	if (word_is(find_header(headers, "\nSec-WebSocket-Accept:"), accept) &&
+	    word_is(find_header(headers, "\nSec-WebSocket-Protocol:"), THIN_PROTOCOL) &&
+	    !find_header(headers, "\nSec-WebSocket-Extensions:").len)
+		return DIAL_CONNECTED;
+	refuse(r, EPROTONOSUPPORT, "the server's WebSocket is not " THIN_PROTOCOL);
+	return DIAL_FAILED;
 }
 
-bool bridge_dial(struct transport *t, const struct bridge_url *url, SSL_CTX *tls,
-		 const struct bridge_login *login, struct refusal *r)
+/* libcurl moves on to a name's next address only if it cannot connect. A gateway that has lost its
+ * broker does accept connections, so each further attempt skips the addresses that have failed. */
+enum dial_result bridge_dial(struct transport *t, const struct bridge_url *url,
+			     const struct bridge_login *login, struct refusal *r)
 {
-	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV };
-	struct addrinfo *addresses;
-	int err = getaddrinfo(url->host, url->port, &hints, &addresses);
-	bool good = false, has_response = false;
+	enum dial_result reported = DIAL_FAILED;
+	bool has_response = false;
 
-	if (err)
-		return refuse(r, EHOSTUNREACH, "cannot resolve the host name: %s",
-			      gai_strerror(err));
-	for (const struct addrinfo *a = addresses; a && !good; a = a->ai_next) {
+	for (t->tried.cnt = 0;;) {
+		const unsigned skipped_cnt = t->tried.cnt;
 		struct refusal failure = { 0 };
-		bool is_open;
+		const bool is_open = transport_open(t, url, login, &failure);
+		const enum dial_result result =
+			is_open ? upgrade(t, url, login, &failure) : DIAL_FAILED;
+		const bool has_tried = t->tried.cnt > skipped_cnt;
 
-		t->deadline_ms = clock_read_ms(CLOCK_BOOTTIME) + DIAL_MS;
-		is_open = transport_open(t, url, a, tls, &failure);
-		good = is_open && upgrade(t, url, login, &failure);
-		if (!good)
-			transport_close(t);
+		if (result == DIAL_CONNECTED)
+			return result;
+		transport_close(t);
 		/* A gateway's response explains more than an address on which nothing listens. */
-		if (!has_response)
+		if (!has_response && (has_tried || !skipped_cnt)) {
 			*r = failure;
+			reported = result;
+		}
 		has_response |= is_open || failure.err != EHOSTUNREACH;
+		if (!has_tried)
+			return reported;
 	}
-	freeaddrinfo(addresses);
-	return good;
 }

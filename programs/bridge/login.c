@@ -1,4 +1,4 @@
-/* Builds the Authorization header from options, variables and files. */
+/* Builds the Authorization header and reads the certificates, from options, variables and files. */
 #include "lib/record/base64.h"
 #include "programs/bridge/bridge_impl.h"
 
@@ -135,4 +135,50 @@ bool bridge_login_refresh(struct bridge_login *l)
 	if (has_changed)
 		*last = next;
 	return has_changed;
+}
+
+/* A pipe can be read only once, and opening it again could block. */
+static bool read_pem(struct buf *out, const char *path, const struct buf *last, struct refusal *r)
+{
+	struct stat st;
+	int err;
+
+	if (last->len && (stat(path, &st) || !S_ISREG(st.st_mode))) {
+		buf_put(out, last->data, last->len);
+		err = buf_err(out);
+	} else {
+		err = secret_file_read(path, out);
+	}
+	if (err)
+		return refuse(r, EINVAL, "cannot read %s: %s", path, strerror(-err));
+	return out->len || refuse(r, EINVAL, "%s is empty", path);
+}
+
+bool bridge_login_load_pems(struct bridge_login *l, struct refusal *r)
+{
+	const char *paths[] = { [BRIDGE_CA] = l->options.ca_file,
+				[BRIDGE_CERT] = l->options.cert_file,
+				[BRIDGE_KEY] = l->options.key_file };
+	struct buf next[BRIDGE_PEM_CNT] = { 0 };
+	bool good = true, has_changed = false;
+
+	for (size_t i = 0; good && i < BRIDGE_PEM_CNT; i++) {
+		if (!paths[i])
+			continue;
+		good = read_pem(&next[i], paths[i], &l->pems[i], r);
+		has_changed |= word_compare(word_of_buf(&next[i]), word_of_buf(&l->pems[i])) != 0;
+	}
+	for (size_t i = 0; i < BRIDGE_PEM_CNT; i++) {
+		buf_erase(good ? &l->pems[i] : &next[i]);
+		if (good)
+			l->pems[i] = next[i];
+	}
+	return good && has_changed;
+}
+
+void bridge_login_fini(struct bridge_login *l)
+{
+	buf_erase(&l->authorization);
+	for (size_t i = 0; i < BRIDGE_PEM_CNT; i++)
+		buf_erase(&l->pems[i]);
 }

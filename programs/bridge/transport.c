@@ -1,186 +1,303 @@
-/* The connection below the WebSocket. Its thread blocks SIGPIPE, which OpenSSL could raise. */
+/*
+ * The connection below the WebSocket. libcurl resolves the name, passes the proxy that the
+ * environment names, and verifies the server. It sends no request, so no credential can leave
+ * before transport_open() has succeeded. The thread blocks SIGPIPE, which a write could raise.
+ */
 #include "lib/base/clock.h"
-#include "lib/net/address.h"
 #include "lib/net/tls_client.h"
 #include "programs/bridge/bridge_impl.h"
 
 #include "lib/io/bundle.h"
 
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/tcp.h>
-#include <openssl/err.h>
+#include <fcntl.h>
 #include <poll.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
-static const char *tls_reason(void)
+/* The time for one address, from connect() to the end of the response. */
+#define DIAL_MS 5000
+#define RECEIVE_LEN (256 * 1024L)
+
+bool transport_init(struct transport *t)
 {
-	unsigned long e = ERR_peek_error();
+	int fds[2];
 
-	if (ERR_SYSTEM_ERROR(e))
-		return strerror(ERR_GET_REASON(e));
-	return ERR_reason_error_string(e) ?: "unknown error";
-}
-
-static bool load_files(SSL_CTX *ctx, const struct bridge_options *o, struct refusal *r)
-{
-	const char *ca = o->ca_file ?: bundle_ca_file(), *key = o->key_file ?: o->cert_file;
-
-	if (!ca)
-		SSL_CTX_set_default_verify_paths(ctx);
-	else if (SSL_CTX_load_verify_file(ctx, ca) != 1)
-		return refuse(r, EINVAL, "cannot load PEM certificates from %s: %s", ca,
-			      tls_reason());
-	if (!o->cert_file)
-		return true;
-	if (SSL_CTX_use_certificate_chain_file(ctx, o->cert_file) != 1)
-		return refuse(r, EINVAL, "cannot load a PEM certificate from %s: %s", o->cert_file,
-			      tls_reason());
-	/* Without this, OpenSSL would ask the terminal for a passphrase. */
-	SSL_CTX_set_default_passwd_cb_userdata(ctx, "");
-	if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1 ||
-	    SSL_CTX_check_private_key(ctx) != 1)
-		return refuse(r, EINVAL,
-			      "cannot load the certificate's unencrypted PEM key from %s: %s; "
-			      "check --key-file",
-			      key, tls_reason());
-	return true;
-}
-
-bool transport_load_tls(const struct bridge_options *o, SSL_CTX **tls, struct refusal *r)
-{
-	SSL_CTX *ctx;
-
-	ERR_clear_error();
-	ctx = SSL_CTX_new(TLS_client_method());
-	if (!ctx)
-		return refuse(r, ENOMEM, "cannot set up TLS: %s", tls_reason());
-	if (!load_files(ctx, o, r)) {
-		SSL_CTX_free(ctx);
+	t->quit_fd = eventfd(0, EFD_CLOEXEC);
+	if (t->quit_fd < 0 || pipe(fds))
 		return false;
-	}
-	tls_client_configure(ctx);
-	SSL_CTX_free(*tls);
-	*tls = ctx;
-	return true;
+	/* The multi handle opens two descriptors that the jobs of `work` would inherit. They get
+	 * the lowest free numbers, which the pipe has revealed. */
+	close(fds[0]);
+	close(fds[1]);
+	t->multi = libcurl.multi_init();
+	fcntl(fds[0], F_SETFD, FD_CLOEXEC);
+	fcntl(fds[1], F_SETFD, FD_CLOEXEC);
+	return t->multi;
 }
 
-static int tls_result(struct transport *t, int result)
+void transport_fini(struct transport *t)
 {
-	int error;
-
-	if (result > 0)
-		return result;
-	error = SSL_get_error(t->ssl, result);
-	t->events = error == SSL_ERROR_WANT_WRITE ? POLLOUT : POLLIN;
-	if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)
-		return -EAGAIN;
-	return error == SSL_ERROR_SSL ? -EPROTO : -ECONNRESET;
+	if (t->multi)
+		libcurl.multi_cleanup(t->multi);
+	if (t->quit_fd >= 0)
+		close(t->quit_fd);
 }
 
-static ssize_t plain_result(struct transport *t, ssize_t result, short events)
+/* ---- Options ---- */
+
+static curl_socket_t on_socket(void *transport, curlsocktype purpose, struct curl_sockaddr *a)
+{
+	struct transport *t = transport;
+	struct address to = { .len = MIN(a->addrlen, (socklen_t)sizeof(to.v6)) };
+
+	memcpy(&to.v6, &a->addr, to.len);
+	if (!t->url->has_tls && !address_is_loopback(&to)) {
+		t->is_insecure = true;
+		return CURL_SOCKET_BAD;
+	}
+	if (address_list_find(&t->tried, &to) >= 0 || t->tried.cnt == ADDRESS_LIST_MAX)
+		return CURL_SOCKET_BAD;
+	t->tried.v[t->tried.cnt++] = to;
+	/* This libcurl does not say whether it uses a proxy. Only messages depend on the guess. */
+	t->has_proxy = address_port(&to) != t->url->port;
+	/* The resolver has its own timeouts, and may need longer to reach its second server. */
+	t->deadline_ms = MIN(t->deadline_ms, clock_read_ms(CLOCK_BOOTTIME) + DIAL_MS);
+	return socket(a->family, a->socktype | SOCK_CLOEXEC, a->protocol);
+}
+
+/* The multiplexer's buffer may move between two attempts to write it, which libcurl's own settings
+ * do not allow. */
+static CURLcode on_tls_context(CURL *easy, void *context, void *unused)
+{
+	tls_client_configure(context);
+	return CURLE_OK;
+}
+
+static CURLcode set_pem(CURL *easy, CURLoption option, const struct buf *pem)
+{
+	struct curl_blob blob = { pem->data, pem->len, CURL_BLOB_COPY };
+
+	return pem->len ? libcurl.easy_setopt(easy, option, &blob) : CURLE_OK;
+}
+
+static CURLcode set_paths(CURL *easy, CURLoption gateway, CURLoption proxy, const char *path)
+{
+	if (!path || !*path)
+		return CURLE_OK;
+	return libcurl.easy_setopt(easy, gateway, path) ?: libcurl.easy_setopt(easy, proxy, path);
+}
+
+/* --ca-file replaces the system's authorities for the gateway, but not for an https:// proxy. */
+static bool set_tls_options(CURL *e, const struct buf pems[BRIDGE_PEM_CNT])
+{
+	const char *system_file = bundle_ca_file() ?: getenv("SSL_CERT_FILE");
+
+	if (set_paths(e, CURLOPT_CAINFO, CURLOPT_PROXY_CAINFO, system_file) ||
+	    set_paths(e, CURLOPT_CAPATH, CURLOPT_PROXY_CAPATH, getenv("SSL_CERT_DIR")))
+		return false;
+	if (pems[BRIDGE_CA].len && (libcurl.easy_setopt(e, CURLOPT_CAINFO, NULL) ||
+				    libcurl.easy_setopt(e, CURLOPT_CAPATH, NULL)))
+		return false;
+	return !(set_pem(e, CURLOPT_CAINFO_BLOB, &pems[BRIDGE_CA]) ||
+		 set_pem(e, CURLOPT_SSLCERT_BLOB, &pems[BRIDGE_CERT]) ||
+		 set_pem(e, CURLOPT_SSLKEY_BLOB, &pems[BRIDGE_KEY]) ||
+		 /* Without this, OpenSSL would ask the terminal for a passphrase. */
+		 libcurl.easy_setopt(e, CURLOPT_KEYPASSWD, "") ||
+		 libcurl.easy_setopt(e, CURLOPT_CA_CACHE_TIMEOUT, 0L) ||
+		 libcurl.easy_setopt(e, CURLOPT_SSL_CTX_FUNCTION, on_tls_context));
+}
+
+static bool set_options(struct transport *t, const struct bridge_login *login)
+{
+	CURL *e = t->easy;
+
+	/* A proxy could read the login of an http:// URL. */
+	if (t->url->has_tls ? !set_tls_options(e, login->pems)
+			    : libcurl.easy_setopt(e, CURLOPT_PROXY, "") != CURLE_OK)
+		return false;
+	return !(libcurl.easy_setopt(e, CURLOPT_URL, t->url->text) ||
+		 libcurl.easy_setopt(e, CURLOPT_CONNECT_ONLY, 1L) ||
+		 libcurl.easy_setopt(e, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) ||
+		 libcurl.easy_setopt(e, CURLOPT_USERAGENT, "topicfs") ||
+		 libcurl.easy_setopt(e, CURLOPT_NOSIGNAL, 1L) ||
+		 /* A mount that stops does not wait for the resolver. */
+		 libcurl.easy_setopt(e, CURLOPT_QUICK_EXIT, 1L) ||
+		 libcurl.easy_setopt(e, CURLOPT_DNS_CACHE_TIMEOUT, 0L) ||
+		 libcurl.easy_setopt(e, CURLOPT_BUFFERSIZE, RECEIVE_LEN) ||
+		 libcurl.easy_setopt(e, CURLOPT_ERRORBUFFER, t->error) ||
+		 libcurl.easy_setopt(e, CURLOPT_OPENSOCKETFUNCTION, on_socket) ||
+		 libcurl.easy_setopt(e, CURLOPT_OPENSOCKETDATA, t));
+}
+
+/* ---- Errors ---- */
+
+static long info(const struct transport *t, CURLINFO what)
+{
+	long value = 0;
+
+	libcurl.easy_getinfo(t->easy, what, &value);
+	return value;
+}
+
+static bool refuse_certificate(const struct transport *t, struct refusal *r)
+{
+	const long verdict = info(t, CURLINFO_SSL_VERIFYRESULT);
+
+	if (info(t, CURLINFO_PROXY_SSL_VERIFYRESULT))
+		return refuse(r, EACCES, "cannot verify the proxy's certificate (%s)", t->error);
+	/* libcurl checks the name itself, and then has no verdict from OpenSSL. */
+	if (verdict == X509_V_OK || verdict == X509_V_ERR_UNSPECIFIED)
+		return refuse(r, EACCES, "the gateway's certificate is for another host name");
+	return refuse(r, EACCES, "the gateway's certificate is not trusted (%s); check --ca-file",
+		      X509_verify_cert_error_string(verdict));
+}
+
+/* libcurl's message is not used here, because it can contain the proxy's password. */
+static bool refuse_connection(const struct transport *t, struct refusal *r)
+{
+	const int err = (int)info(t, CURLINFO_OS_ERRNO);
+	const char *reason = err ? strerror(err) : "cannot connect";
+
+	if (t->is_insecure && !t->tried.cnt)
+		return refuse(r, EACCES,
+			      "http:// is allowed only for loopback addresses; use https://");
+	if (!t->tried.cnt)
+		return refuse(r, EHOSTUNREACH, "the proxy's URL is invalid; check https_proxy");
+	if (t->has_proxy)
+		return refuse(r, EHOSTUNREACH, "cannot reach the proxy (%s); check https_proxy",
+			      reason);
+	return refuse(r, EHOSTUNREACH, "%s", reason);
+}
+
+static bool refuse_silence(const struct transport *t, struct refusal *r)
+{
+	return refuse(r, EHOSTUNREACH, "the gateway %sdoes not respond",
+		      t->has_proxy ? "or the proxy " : "");
+}
+
+static bool refuse_code(const struct transport *t, CURLcode code, struct refusal *r)
+{
+	const char *detail = *t->error ? t->error : libcurl.easy_strerror(code);
+	const long proxy_status = info(t, CURLINFO_HTTP_CONNECTCODE);
+
+	if (proxy_status >= 300)
+		return refuse(r, EHOSTUNREACH,
+			      "the proxy does not connect to the gateway (HTTP %ld); check "
+			      "https_proxy and no_proxy",
+			      proxy_status);
+	switch (code) {
+	case CURLE_COULDNT_RESOLVE_HOST:
+		return refuse(r, EHOSTUNREACH, "cannot resolve the host name");
+	case CURLE_COULDNT_RESOLVE_PROXY:
+		return refuse(r, EHOSTUNREACH, "cannot resolve the proxy; check https_proxy");
+	case CURLE_COULDNT_CONNECT:
+		return refuse_connection(t, r);
+	case CURLE_OPERATION_TIMEDOUT:
+		return refuse_silence(t, r);
+	case CURLE_PEER_FAILED_VERIFICATION:
+		return refuse_certificate(t, r);
+	case CURLE_SSL_CACERT_BADFILE:
+		return refuse(r, EINVAL, "cannot load PEM certificates (%s); check --ca-file",
+			      detail);
+	case CURLE_SSL_CERTPROBLEM:
+		return refuse(r, EINVAL,
+			      "cannot load the client certificate and its unencrypted PEM key "
+			      "(%s); check --key-file and --cert-file",
+			      detail);
+	case CURLE_SSL_CONNECT_ERROR:
+		return refuse(r, EHOSTUNREACH, "TLS error (%s); check that the port serves HTTPS",
+			      detail);
+	default:
+		return refuse(r, EHOSTUNREACH, "%s", detail);
+	}
+}
+
+/* ---- The connection ---- */
+
+static int left_ms(const struct transport *t)
+{
+	return (int)MAX(MIN(t->deadline_ms - clock_read_ms(CLOCK_BOOTTIME), (int64_t)DIAL_MS), 0);
+}
+
+static CURLcode await_connection(struct transport *t)
+{
+	for (;;) {
+		struct curl_waitfd quit = { .fd = t->quit_fd, .events = CURL_WAIT_POLLIN };
+		const struct CURLMsg *done;
+		int cnt;
+
+		if (libcurl.multi_perform(t->multi, &cnt))
+			return CURLE_OUT_OF_MEMORY;
+		done = libcurl.multi_info_read(t->multi, &cnt);
+		if (done)
+			return done->data.result;
+		if (libcurl.multi_poll(t->multi, &quit, 1, left_ms(t), NULL))
+			return CURLE_OUT_OF_MEMORY;
+		if (quit.revents || !left_ms(t))
+			return CURLE_OPERATION_TIMEDOUT;
+	}
+}
+
+bool transport_open(struct transport *t, const struct bridge_url *url,
+		    const struct bridge_login *login, struct refusal *r)
+{
+	CURLcode code;
+
+	t->url = url;
+	t->deadline_ms = INT64_MAX;
+	t->has_proxy = t->is_insecure = false;
+	*t->error = '\0';
+	t->easy = libcurl.easy_init();
+	if (!t->easy || !set_options(t, login) || libcurl.multi_add_handle(t->multi, t->easy))
+		return refuse(r, EHOSTUNREACH,
+			      "cannot set up libcurl; version 7.88 with OpenSSL is required");
+	code = await_connection(t) ?: libcurl.easy_getinfo(t->easy, CURLINFO_ACTIVESOCKET, &t->fd);
+	return !code || refuse_code(t, code, r);
+}
+
+void transport_close(struct transport *t)
+{
+	if (t->easy) {
+		libcurl.multi_remove_handle(t->multi, t->easy);
+		libcurl.easy_cleanup(t->easy);
+	}
+	t->easy = NULL;
+	t->fd = -1;
+}
+
+static ssize_t result_of(struct transport *t, CURLcode code, size_t len, short events)
 {
 	t->events = events;
-	return result < 0 ? -errno : result ?: -ECONNRESET;
+	if (code == CURLE_AGAIN)
+		return -EAGAIN;
+	return code || !len ? -ECONNRESET : (ssize_t)len;
 }
 
 ssize_t transport_receive(void *transport, void *data, size_t len)
 {
 	struct transport *t = transport;
+	const CURLcode code = libcurl.easy_recv(t->easy, data, len, &len);
 
-	if (!t->ssl)
-		return plain_result(t, recv(t->fd, data, len, 0), POLLIN);
-	ERR_clear_error();
-	return tls_result(t, SSL_read(t->ssl, data, (int)len));
+	return result_of(t, code, len, POLLIN);
 }
 
 ssize_t transport_transmit(void *transport, const void *data, size_t len)
 {
 	struct transport *t = transport;
+	const CURLcode code = libcurl.easy_send(t->easy, data, len, &len);
 
-	if (!t->ssl)
-		return plain_result(t, send(t->fd, data, len, MSG_NOSIGNAL), POLLOUT);
-	ERR_clear_error();
-	return tls_result(t, SSL_write(t->ssl, data, (int)len));
-}
-
-static bool refuse_tls(const struct transport *t, struct refusal *r)
-{
-	long verdict = SSL_get_verify_result(t->ssl);
-	int reason = ERR_GET_REASON(ERR_peek_error());
-
-	if (verdict == X509_V_ERR_HOSTNAME_MISMATCH || verdict == X509_V_ERR_IP_ADDRESS_MISMATCH)
-		return refuse(r, EACCES, "the gateway's certificate is for another host name");
-	if (verdict != X509_V_OK)
-		return refuse(r, EACCES,
-			      "the gateway's certificate is not trusted (%s); check --ca-file",
-			      X509_verify_cert_error_string(verdict));
-	if (reason == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED ||
-	    reason == SSL_R_TLSV1_ALERT_UNKNOWN_CA ||
-	    (reason >= SSL_R_SSLV3_ALERT_BAD_CERTIFICATE &&
-	     reason <= SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN))
-		return refuse(r, EACCES,
-			      "the client certificate was rejected (%s); check --cert-file",
-			      tls_reason());
-	return refuse(r, EHOSTUNREACH, "TLS error (%s); check that the port serves HTTPS",
-		      tls_reason());
+	return result_of(t, code, len, POLLOUT);
 }
 
 bool transport_wait(struct transport *t, ssize_t result, struct refusal *r)
 {
 	struct pollfd p[] = { { t->fd, t->events, 0 }, { t->quit_fd, POLLIN, 0 } };
-	int64_t left_ms = t->deadline_ms - clock_read_ms(CLOCK_BOOTTIME);
 
-	if (result == -EPROTO && t->ssl)
-		return refuse_tls(t, r);
+	/* With TLS 1.3, a server's rejection of the client certificate arrives only now. */
 	if (result != -EAGAIN)
-		return refuse(r, EHOSTUNREACH, "%s", strerror((int)-result));
-	return (left_ms > 0 && poll(p, ARRAY_CNT(p), (int)left_ms) && !p[1].revents) ||
-	       refuse(r, EHOSTUNREACH, "the gateway does not respond");
-}
-
-static bool start_tls(struct transport *t, SSL_CTX *tls, const char *host, struct refusal *r)
-{
-	int result;
-
-	t->ssl = SSL_new(tls);
-	if (!t->ssl || SSL_set_fd(t->ssl, t->fd) != 1 || !tls_client_set_host(t->ssl, host, true))
-		return refuse(r, EHOSTUNREACH, "cannot set up TLS: %s", tls_reason());
-	do {
-		ERR_clear_error();
-		result = tls_result(t, SSL_connect(t->ssl));
-	} while (result < 0 && transport_wait(t, result, r));
-	return result > 0;
-}
-
-bool transport_open(struct transport *t, const struct bridge_url *url,
-		    const struct addrinfo *address, SSL_CTX *tls, struct refusal *r)
-{
-	struct address to = { 0 };
-	int err = 0;
-
-	memcpy(&to.v6, address->ai_addr, MIN(address->ai_addrlen, sizeof(to.v6)));
-	if (!url->has_tls && !address_is_loopback(&to))
-		return refuse(r, EACCES,
-			      "http:// is allowed only for loopback addresses; use https://");
-	t->fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (t->fd < 0 ||
-	    (connect(t->fd, address->ai_addr, address->ai_addrlen) && errno != EINPROGRESS))
-		return refuse(r, EHOSTUNREACH, "%s", strerror(errno));
-	setsockopt(t->fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
-	t->events = POLLOUT;
-	if (!transport_wait(t, -EAGAIN, r))
-		return false;
-	if (getsockopt(t->fd, SOL_SOCKET, SO_ERROR, &err, &(socklen_t){ sizeof(err) }) || err)
-		return refuse(r, EHOSTUNREACH, "%s", strerror(err ?: errno));
-	return !url->has_tls || start_tls(t, tls, url->host, r);
-}
-
-void transport_close(struct transport *t)
-{
-	SSL_free(t->ssl);
-	t->ssl = NULL;
-	if (t->fd >= 0)
-		close(t->fd);
-	t->fd = -1;
+		return refuse(r, EHOSTUNREACH, "%s", *t->error ? t->error : strerror((int)-result));
+	return (left_ms(t) && poll(p, ARRAY_CNT(p), left_ms(t)) && !p[1].revents) ||
+	       refuse_silence(t, r);
 }

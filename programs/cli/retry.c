@@ -1,5 +1,7 @@
 #include "programs/cli/retry.h"
 
+#include "lib/base/hash.h"
+
 #include <errno.h>
 #include <stdio.h>
 
@@ -24,9 +26,13 @@ void retry_reset(struct retry *s)
 
 void retry_report(struct retry *s, const char *subcommand, const struct refusal *r)
 {
-	if (!s->has_reported || s->reported_err != r->err)
+	const uint64_t cause = r->err == EHOSTUNREACH ? hash_xxh3(r->detail, strlen(r->detail)) : 0;
+
+	if (!s->has_reported || s->reported_err != r->err || s->reported_cause != cause)
 		fprintf(stderr, "topicfs %s: %s; retrying\n", subcommand, r->detail);
-	*s = (struct retry){ .has_reported = true, .reported_err = r->err };
+	*s = (struct retry){ .has_reported = true,
+			     .reported_err = r->err,
+			     .reported_cause = cause };
 }
 
 bool retry_allows(struct retry *s, const char *subcommand, const struct mount *m,

@@ -36,6 +36,8 @@ bool guard_host(struct request *q)
 		return true;
 	host_of(header, host, sizeof(host));
 	len = strlen(host);
+	if (len && host[len - 1] == '.')
+		host[--len] = '\0';
 	if (!strcasecmp(host, "localhost") ||
 	    (len > 10 && !strcasecmp(host + len - 10, ".localhost")) ||
 	    inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1)

@@ -21,6 +21,7 @@ import thin_wire
 
 WORKERS = 2000
 TOKEN = "benchmark"
+os.environ["no_proxy"] = "127.0.0.1," + os.environ.get("no_proxy", "")
 
 
 @contextlib.contextmanager

@@ -11,6 +11,10 @@ CA_FILE = CASE_DIR + "/thin/ca.pem"
 TOKENS = CASE_DIR + "/thin/tokens"
 UIDS = (os.getuid(), 1001, 1002)  # the users who have a token
 
+# A case uses only the proxies that it starts.
+for variable in [name for name in os.environ if name.lower().endswith("_proxy")]:
+    del os.environ[variable]
+
 
 def token_file(uid: int = UIDS[0]) -> str:
     return f"{CASE_DIR}/thin/token.{uid}"
