@@ -621,6 +621,41 @@ def put_back(ring, partitions, floors):
                 p.put_back(e["numbers"][0], e["file"], e["numbers"][1], e["bytes"])
 
 
+def spool_entries(data):
+    """Yields (place, kind, first field, second field, payload)."""
+    magic, version, salt, first = struct.unpack_from("<4sIQQ", data)
+    ring = data[64:]
+
+    def entry_at(place):
+        at = place % len(ring)
+        if at + 32 > len(ring):
+            return None
+        check, one, two, length, kind = struct.unpack_from("<QQQII", ring, at)
+        hashed = ring[at + 8:at + 32 + (0 if kind == 1 else length)]
+        if kind not in (1, 2, 3) or check != xxh3_64(hashed, (salt + place) % 2**64):
+            return None
+        return place, kind, one, two, ring[at + 32:at + 32 + length]
+
+    place = first
+    while (magic, version) == (b"TFSG", 1) and (
+            entry := entry_at(place) or entry_at(place + -place % len(ring))):
+        yield entry
+        place = entry[0] + 32 + (len(entry[4]) + 7) // 8 * 8
+
+
+def replay_spool(data, partitions):
+    directories, named = {p.name: p.files for p in partitions}, {}
+    for place, kind, one, two, payload in spool_entries(data):
+        if kind != 1:
+            files, meta = directories.get(payload.decode(), {}), f"{one:020}.meta"
+            if meta in files and read_head(files[meta])["seed"] == two:
+                named[place] = files, meta if kind == 2 else f"{one:020}.data"
+        elif two in named:
+            files, name = named[two]
+            if one <= len(files[name]):
+                files[name] += payload[len(files[name]) - one:]
+
+
 def main(path, *topics):
     top, partitions = read_dir(path)
     read_properties(top["meta.properties"])
@@ -630,6 +665,8 @@ def main(path, *topics):
         need(marker.decode() == f"incarnation={checkpoint['incarnation']}\n"
              f"boot.id={hexed(checkpoint['boot'])}\n", "clean-shutdown")
     floors = {k: e["point"] for k, e in checkpoint["entries"].items() if e["flags"] & 2}
+    if marker is None and "spool" in top:
+        replay_spool(top["spool"], partitions)
     if len(top["journal"]) >= 1 << 20:
         ring = Ring(top["journal"])
         if marker is None:
