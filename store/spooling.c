@@ -16,6 +16,8 @@
 #define PERIOD_MS 1000
 /* Creating the file again costs a page fault for each of its pages. */
 #define QUIET_MS 10000
+/* A burst of fewer appends than this many periods need would not repay those faults. */
+#define START_PERIODS 10U
 /* The files that one tick writes because of their age. Each can take a millisecond. */
 #define FLUSHES_MAX 2U
 
@@ -128,21 +130,28 @@ static void start(struct store *s)
 	spooling_detach(s);
 }
 
-int spooling_stop(struct store *s)
+int store_flush_appends(struct store *s)
 {
 	struct spool *spool = s->disk->spool;
 	int64_t since_ms;
 	int err = 0;
 
-	if (!spool)
-		return 0;
-	for (int fd; !err && (fd = spool_oldest(spool, &since_ms)) >= 0;)
+	disk_settle(s->disk);
+	for (int fd; spool && !err && (fd = spool_oldest(spool, &since_ms)) >= 0;)
 		err = spool_flush(spool, fd);
-	if (!err)
-		err = remove_file(s);
+	return err;
+}
+
+int spooling_stop(struct store *s)
+{
+	int err;
+
+	if (!s->disk->spool)
+		return 0;
+	err = store_flush_appends(s) ?: remove_file(s);
 	if (!err)
 		spooling_detach(s);
-	s->spooling.append_cnt = 0;
+	s->spooling.append_cnt = s->spooling.burst_cnt = 0;
 	return err;
 }
 
@@ -168,7 +177,8 @@ static int flush_aged(struct store *s)
 
 static bool can_start(const struct store *s)
 {
-	return s->mono_ms >= s->spooling.retry_ms && s->disk->spool_len >= SPOOL_LEN_MIN &&
+	return s->spooling.burst_cnt > (uint64_t)START_PERIODS * s->disk->spool_rate &&
+	       s->mono_ms >= s->spooling.retry_ms && s->disk->spool_len >= SPOOL_LEN_MIN &&
 	       s->disk->ahead_left >= 4 * s->disk->spool_len;
 }
 
@@ -178,10 +188,14 @@ void spooling_tick(struct store *s)
 	int err;
 
 	s->disk->mono_ms = s->mono_ms;
+	if (is_busy) {
+		if (s->mono_ms - s->spooling.busy_ms > PERIOD_MS)
+			s->spooling.burst_cnt = 0;
+		s->spooling.burst_cnt += s->spooling.append_cnt;
+		s->spooling.busy_ms = s->mono_ms;
+	}
 	if (is_busy && !s->disk->spool && can_start(s))
 		start(s);
-	if (is_busy)
-		s->spooling.busy_ms = s->mono_ms;
 	if (is_busy || s->mono_ms - s->spooling.counted_ms >= PERIOD_MS) {
 		s->spooling.counted_ms = s->mono_ms;
 		s->spooling.append_cnt = 0;

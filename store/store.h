@@ -313,6 +313,8 @@ struct store_sweeper {
  */
 MUST_CHECK int store_sweep(struct store *s, const struct store_sweeper *sweeper);
 
+/* Puts every append so far into its segment file, where another program can read it. */
+MUST_CHECK int store_flush_appends(struct store *s);
 /* Limits the size of `spool` from the next busy period. */
 void store_limit_spool(struct store *s, uint64_t bytes);
 /* The memory that is mapped for spooled appends now. */

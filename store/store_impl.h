@@ -375,6 +375,7 @@ struct store {
 		void *mem; /* the mapping behind disk->spool */
 		size_t len;
 		uint32_t append_cnt;		       /* since counted_ms */
+		uint64_t burst_cnt;		       /* in consecutive busy periods */
 		int64_t counted_ms, busy_ms, retry_ms; /* mono */
 	} spooling;
 

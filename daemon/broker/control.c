@@ -208,6 +208,20 @@ static int repair_store(struct control *c, char **args)
 	return check_cluster(c, ACL_ALTER);
 }
 
+static int flush(struct control *c, char **args)
+{
+	int err = check_cluster(c, ACL_CLUSTER_ACTION);
+
+	if (err)
+		return err;
+	if (host_is_mount(&c->b->host))
+		return why_fail(c->why, -EINVAL, "flush applies only to a broker");
+	err = store_flush_appends(c->b->host.store);
+	return err ? why_fail(c->why, err, "cannot write the segment files: %s",
+			      log_errno_name(err))
+		   : 0;
+}
+
 static int skip_corrupt(struct control *c, char **args)
 {
 	int err = check_cluster(c, ACL_ALTER);
@@ -523,6 +537,7 @@ static const struct control_command {
 	{ "elect", 1, "elect TOPIC|all", elect },
 	{ "features", 0, "features", features },
 	{ "finalize", 0, "finalize", finalize },
+	{ "flush", 0, "flush", flush },
 	{ "kafka", 2, "kafka HOST:PORT [new]|none", kafka },
 	{ "listeners", 1, "listeners LIST", listeners },
 	{ "logins", 1, "logins private|open", logins },

@@ -33,6 +33,11 @@ def check(name, *settings):
     assert_eq(b"".join(lines), read(name + "/0"))
 
     stop_while_spooling(name, fd, lines)
+    os.kill(broker.pid, signal.SIGCONT)
+    append("../cluster/control", b"flush\n")
+    assert_eq(b"".join(lines), stored(name))
+
+    stop_while_spooling(name, fd, lines)
     broker.kill()
     with contextlib.suppress(OSError):
         os.close(fd)

@@ -14,10 +14,10 @@ COPY, OTHER = CASE_DIR + "/copy", CASE_DIR + "/other"
 
 def commands():
     with open(SOURCE + "/docs/operations/backup.md", encoding="utf-8") as page:
-        text, = re.findall(r"^```sh\n(rsync .*?)^```", page.read(), re.M | re.S)
+        text, = re.findall(r"^```sh\n(echo flush .*?)^```", page.read(), re.M | re.S)
     text = text.replace("\\\n", "").replace("/var/lib/topicfs", f"'{DATA}'")
     text = text.replace("/var/backups/topicfs", f"'{COPY}'")
-    return [re.sub("^topicfs", f"'{TOPICFS}'", line.strip()) for line in text.splitlines()]
+    return re.sub(r"(?m)(^|\| )topicfs", rf"\1'{TOPICFS}'", text).splitlines()
 
 
 def write(partition):
@@ -51,6 +51,7 @@ with Broker("--set", SETTINGS) as broker:
         os.write(fd, b"delete-records d 0 latest\n")
     append("d/0", b"kept\n")
     back_up()
+    wait_until(lambda: os.path.exists(DATA + "/spool"), 60, "the broker spools")
     before = list(written)
     back_up()
     ends.set()
