@@ -10,7 +10,6 @@
 #include "fusefs/thin/thin_impl.h"
 
 #include "fusefs/session_describe.h"
-#include "lib/base/hash.h"
 #include "lib/base/log.h"
 
 #include <stdio.h>
@@ -138,6 +137,7 @@ static void on_interrupt(fuse_req_t req, void *data)
 	struct tm_call *c = data;
 
 	c->is_interrupted = true;
+	c->interrupted_ms = c->m->now_ms;
 	set_due(c->channel);
 }
 
@@ -145,7 +145,7 @@ static bool is_barrier(const struct tm_call *c)
 {
 	const struct tm_file *f = c->channel->file;
 
-	if (c->q.base.op != FILES_CLOSE)
+	if (c->q.base.op != FILES_CLOSE && !(c->is_orphan && c->q.op == THIN_FLUSH))
 		return c->q.op == THIN_NOTE;
 	/* Closing a file of records only stores an incomplete last line. */
 	return !f || !(f->traits & THIN_APPENDS) || f->held.len || f->recovery != THIN_RESUME;
@@ -275,17 +275,6 @@ static bool may_pass(int err)
 	       err == -ECONNREFUSED;
 }
 
-/* Each new cause is logged, because it may need the user's help. */
-static void note_outage(struct thin_mount *m, int err, const char *text)
-{
-	const uint64_t cause = hash_xxh3(text, strlen(text));
-
-	if (!m->is_down || cause != m->outage_cause)
-		LOG_AT(LOG_WARN, "mount", err, "waiting for a broker: %s", text);
-	m->outage_cause = cause;
-	m->is_down = true;
-}
-
 void tm_channel_reject(struct tm_channel *ch, int err, struct word message)
 {
 	struct list calls;
@@ -295,7 +284,7 @@ void tm_channel_reject(struct tm_channel *ch, int err, struct word message)
 		message = word_of(strerror(-err));
 	snprintf(text, sizeof(text), "%.*s", (int)message.len, message.text);
 	if (may_pass(err) && !ch->is_welcomed && ch->m->session)
-		note_outage(ch->m, err, text);
+		tm_outage_begin(ch->m, err, text);
 	/* One file that a running broker keeps rejecting must not hold up the whole mount. */
 	if (ch->is_welcomed && first_call(ch) && ch->m->now_ms - ch->dial_ms >= TM_OUTAGE_MS)
 		list_remove(&LIST_ENTRY(ch->calls.prev, struct tm_call, link)->barrier_link);
@@ -504,8 +493,11 @@ void tm_channel_on_event(struct tm_channel *ch)
 static bool is_behind_barrier(const struct tm_call *c)
 {
 	const struct list *all = &c->m->barriers;
+	/* The flush of a process that has exited normally can still apply a command. */
+	const bool is_ordered =
+		c->req || (c->is_orphan && c->q.caller.close != SESSION_CLOSE_KILLED);
 
-	return c->req && !list_is_empty(all) &&
+	return is_ordered && !list_is_empty(all) &&
 	       LIST_ENTRY(all->next, struct tm_call, barrier_link)->serial < c->serial;
 }
 
@@ -525,7 +517,8 @@ static void check_unsent(struct tm_call *c)
 	} else if (is_impatient && outage_ms >= PATIENCE_MS) {
 		ch->owes_wakeup = true;
 		fail(c, -EAGAIN, NULL);
-	} else if ((is_behind_barrier(c) ? age_ms : MIN(age_ms, outage_ms)) >= TM_OUTAGE_MS) {
+	} else if ((is_behind_barrier(c) ? age_ms : MIN(age_ms, outage_ms)) >= TM_OUTAGE_MS &&
+		   !tm_is_follower(c)) {
 		fail(c, -EHOSTUNREACH, "no broker was available for 30 seconds");
 	}
 }
@@ -555,7 +548,8 @@ static void check_sent(struct tm_channel *ch)
 	if (!ch->is_interrupting && ((c->is_interrupted && may_stop) || is_in_the_way(c))) {
 		ch->is_interrupting = true;
 		send_request(ch, &interrupt);
-	} else if (c->is_interrupted && m->host.probe_ms(m->host.ctx) > SILENCE_MS) {
+	} else if (c->is_interrupted && !c->is_orphan &&
+		   m->host.probe_ms(m->host.ctx) > SILENCE_MS) {
 		lose(ch, false);
 	}
 }
@@ -617,7 +611,8 @@ static void send_next(struct tm_channel *ch)
 		else
 			finish(c, &a);
 		set_due(ch);
-	} else if ((!c && !ch->poll) || !make_usable(ch)) {
+	} else if ((!c && !ch->poll) || (c && c->is_optional && ch->m->is_down) ||
+		   !make_usable(ch)) {
 		return;
 	} else if (c) {
 		if (!is_behind_barrier(c))
@@ -629,6 +624,72 @@ static void send_next(struct tm_channel *ch)
 		send_request(ch, &(struct thin_request){ .base.op = FILES_WAIT });
 	}
 }
+
+/* ---- Callers that do not wait ---- */
+
+static void on_orphan_done(struct tm_call *c, const struct thin_response *a)
+{
+}
+
+/* Replies now, and lets the call continue. Other processes may share its open file, which would not
+ * always survive the loss of its connection. */
+static void make_orphan(struct tm_call *c)
+{
+	struct list *next = &c->m->barriers;
+
+	fuse_req_interrupt_func(c->req, NULL, NULL);
+	fuse_reply_err(c->req, EINTR);
+	c->req = NULL;
+	c->done = on_orphan_done;
+	c->is_orphan = true;
+	/* Only a flush tells the broker how the process has ended. */
+	c->is_interrupted &= c->q.op != THIN_FLUSH;
+	if (!is_barrier(c))
+		return;
+	while (next->prev != &c->m->barriers &&
+	       LIST_ENTRY(next->prev, struct tm_call, barrier_link)->serial > c->serial)
+		next = next->prev;
+	list_put(next, &c->barrier_link);
+}
+
+/* A call by path has its channel to itself, so ending that connection disturbs nobody. */
+static void drop_call(struct tm_call *c, int err)
+{
+	if (c == c->channel->sent) {
+		c->is_in_doubt |= files_is_change(&c->q.base);
+		tm_channel_disconnect(c->channel);
+	}
+	fail(c, err, NULL);
+}
+
+/* Returns whether the call has ended. */
+static bool check_caller(struct tm_call *c)
+{
+	struct tm_channel *ch = c->channel;
+	const bool is_flush = c->q.op == THIN_FLUSH;
+
+	if (!c->req || !(is_flush || c->is_interrupted || c->is_optional))
+		return false;
+	check_later(ch);
+	if (c->is_optional && tm_is_offline(c)) {
+		drop_call(c, -EHOSTUNREACH);
+		tm_refresh_space(ch->m);
+		return true;
+	}
+	if (is_flush && !c->is_described)
+		c->is_described = !session_describe(fuse_req_ctx(c->req)->pid, c->path,
+						    ch->file->ino, 0, &c->q);
+	if (!tm_caller_is_gone(c))
+		return false;
+	if (is_flush || (c == ch->sent && ch->file && ch->file->node)) {
+		make_orphan(c);
+		return false;
+	}
+	drop_call(c, -EINTR);
+	return true;
+}
+
+/* ---- Advancing ---- */
 
 static void free_channel(struct tm_channel *ch)
 {
@@ -664,7 +725,7 @@ static void advance(struct tm_channel *ch)
 	LIST_FOREACH_SAFE(pos, tmp, &ch->calls) {
 		struct tm_call *c = LIST_ENTRY(pos, struct tm_call, link);
 
-		if (c != ch->sent) {
+		if (!check_caller(c) && c != ch->sent) {
 			check_later(ch);
 			check_unsent(c);
 		}

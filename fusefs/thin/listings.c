@@ -40,9 +40,14 @@ static void on_opened(struct tm_call *c, const struct thin_response *a)
 	struct tm_listing *l = calloc(1, sizeof(*l));
 	struct fuse_file_info fi = { 0 };
 	struct tm_node *n = tm_node_find(c->m, c->id);
-	int r = l ? fill(l, a) : -ENOMEM;
+	/* `df` opens its argument without reading it. Other programs wait in their first READDIR.
+	 */
+	const bool is_deferred = c->is_optional && a->base.err == -EHOSTUNREACH;
+	int r = !l ? -ENOMEM : is_deferred ? 0 : fill(l, a);
 
-	if (!r && n && !tm_node_check(n, a->ino))
+	if (l)
+		l->was_read = is_deferred;
+	if (!r && !is_deferred && n && !tm_node_check(n, a->ino))
 		r = -ESTALE;
 	if (!r)
 		tm_confirm_path(c->m, c->path);
@@ -72,8 +77,10 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 {
 	struct tm_call *c = new_call(req, ino, 0, on_opened);
 
-	if (c)
+	if (c) {
 		c->id = ino;
+		c->is_optional = ino == FUSE_ROOT_ID;
+	}
 	tm_call_start(c, NULL);
 }
 

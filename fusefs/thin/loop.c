@@ -98,6 +98,9 @@ static int log_in(struct thin_mount *m, struct session_why *why)
 	tm_call_start(c, NULL);
 	while (m->why && !m->is_stopping)
 		run_round(m);
+	/* `df` omits a file system without a size. */
+	if (!m->start_err)
+		tm_refresh_space(m);
 	return m->is_stopping ? -EINTR : m->start_err;
 }
 

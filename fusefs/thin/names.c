@@ -16,6 +16,18 @@ static void ask(fuse_req_t req, const struct tm_node *n, const struct tm_file *f
 	tm_call_start(c, f ? f->channel : NULL);
 }
 
+/* While the mount is offline, `done` gets -EHOSTUNREACH at once. */
+static void ask_root(fuse_req_t req, const struct thin_request *q, tm_done *done)
+{
+	struct tm_call *c = tm_call_new(tm_of(req), req, "", q, done);
+
+	if (c) {
+		c->id = FUSE_ROOT_ID;
+		c->is_optional = true;
+	}
+	tm_call_start(c, NULL);
+}
+
 static void ask_name(fuse_req_t req, fuse_ino_t parent, const char *name,
 		     const struct thin_request *q, tm_done *done)
 {
@@ -168,12 +180,22 @@ static void ask_attr(fuse_req_t req, const struct tm_node *n, const struct fuse_
 	ask(req, n, f, &q, done);
 }
 
+static void on_root_attr(struct tm_call *c, const struct thin_response *a)
+{
+	if (a->base.err == -EHOSTUNREACH)
+		reply_attr(c, &c->m->root);
+	else
+		on_attr(c, a);
+}
+
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	const struct tm_node *n = tm_node_of(req, ino);
 
 	if (n && tm_of(req)->stat.has_attr)
 		fuse_reply_attr(req, &n->attr, 0);
+	else if (ino == FUSE_ROOT_ID)
+		ask_root(req, &(struct thin_request){ .base.op = FILES_STAT }, on_root_attr);
 	else if (n)
 		ask_attr(req, n, fi, on_attr);
 }
@@ -241,27 +263,38 @@ static void op_access(fuse_req_t req, fuse_ino_t ino, int mask)
 		ask(req, n, NULL, &q, tm_reply_status);
 }
 
+static const struct thin_request statfs = { .op = THIN_STATFS, .base.op = FILES_STAT };
+
 static void on_statfs(struct tm_call *c, const struct thin_response *a)
 {
-	struct statvfs st = { .f_bsize = BLOCK_LEN,
-			      .f_frsize = BLOCK_LEN,
-			      .f_namemax = NODE_NAME_MAX };
+	struct statvfs *st = &c->m->space;
 	struct cursor data;
 
-	cur_init(&data, a->base.data.text, a->base.data.len);
-	st.f_blocks = cur_get_le64(&data) / BLOCK_LEN;
-	st.f_bfree = st.f_bavail = cur_get_le64(&data) / BLOCK_LEN;
-	if (a->base.err)
+	st->f_bsize = st->f_frsize = BLOCK_LEN;
+	st->f_namemax = NODE_NAME_MAX;
+	if (!a->base.err) {
+		cur_init(&data, a->base.data.text, a->base.data.len);
+		st->f_blocks = cur_get_le64(&data) / BLOCK_LEN;
+		st->f_bfree = st->f_bavail = cur_get_le64(&data) / BLOCK_LEN;
+	}
+	if (!c->req)
+		c->m->is_refreshing_space = false;
+	else if (a->base.err && a->base.err != -EHOSTUNREACH)
 		tm_reply_status(c, a);
 	else
-		fuse_reply_statfs(c->req, &st);
+		fuse_reply_statfs(c->req, st);
 }
 
 static void op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
-	const struct thin_request q = { .op = THIN_STATFS, .base.op = FILES_STAT };
+	ask_root(req, &statfs, on_statfs);
+}
 
-	ask(req, &tm_of(req)->root, NULL, &q, on_statfs);
+void tm_refresh_space(struct thin_mount *m)
+{
+	if (!m->is_refreshing_space)
+		m->is_refreshing_space =
+			tm_call_start(tm_call_new(m, NULL, "", &statfs, on_statfs), NULL);
 }
 
 /* ---- Changing names ---- */

@@ -221,8 +221,9 @@ static void on_failure(struct tm_call *c, int err)
 	}
 	/* No broker has learned that this process was killed, so the last close would apply its
 	 * line. */
-	if (c->q.op == THIN_FLUSH && c->req && f->held.len &&
-	    session_close_kind(fuse_req_ctx(c->req)->pid, 0) == SESSION_CLOSE_KILLED)
+	if (c->q.op == THIN_FLUSH && f->held.len &&
+	    (c->req ? session_close_kind(fuse_req_ctx(c->req)->pid, 0) : c->q.caller.close) ==
+		    SESSION_CLOSE_KILLED)
 		f->is_broken = true;
 	if (!c->is_in_doubt && (!is_write || err == -EINTR))
 		return;

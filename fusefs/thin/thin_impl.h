@@ -15,6 +15,7 @@
 
 #include <fuse3/fuse_lowlevel.h>
 #include <stdlib.h>
+#include <sys/statvfs.h>
 
 /* How long a call other than a read waits for a broker. */
 #define TM_OUTAGE_MS 30000
@@ -38,11 +39,13 @@ struct tm_call {
 	uint64_t id;  /* of a node or a listing, for `done` */
 	uint64_t pos; /* the kernel's position of a read */
 	size_t size;  /* and its size */
-	int64_t since_ms;
+	int64_t since_ms, interrupted_ms;
 	unsigned try_cnt; /* of session_describe() */
 	bool is_described, is_interrupted;
-	bool is_recovery; /* a step of reopening the file */
-	bool is_in_doubt; /* a change that was sent on a connection that has ended */
+	bool is_follower, is_optional; /* see outage.c */
+	bool is_orphan;		       /* its caller has been let go, so req has become NULL */
+	bool is_recovery;	       /* a step of reopening the file */
+	bool is_in_doubt;	       /* a change that was sent on a connection that has ended */
 	struct thin_request q;
 	char path[]; /* followed by the request's data or extra */
 };
@@ -164,7 +167,8 @@ struct thin_mount {
 	int64_t now_ms, tick_ms, refresh_ms;
 	int end; /* the error of session_step() */
 	bool is_stopping, is_down;
-	uint64_t outage_cause;	 /* the hash of the last message about it */
+	bool was_silent;	 /* at the last probe of the gateway */
+	uint64_t outage_cause;	 /* the hash of the last message about an outage */
 	struct session_why *why; /* until the first response */
 	int start_err;
 
@@ -176,6 +180,8 @@ struct thin_mount {
 	uint64_t serial, loss_cnt;
 
 	struct tm_node root;
+	struct statvfs space; /* the last known */
+	bool is_refreshing_space;
 	struct slots nodes, files, listings, lock_waits;
 	struct hash_table directories;
 	struct lock_table *locks;
@@ -230,6 +236,16 @@ void tm_channel_disconnect(struct tm_channel *ch);
 void tm_channel_on_event(struct tm_channel *ch);
 void tm_channels_advance(struct thin_mount *m);
 void tm_channels_free(struct thin_mount *m);
+
+/* ---- outage.c ---- */
+
+/* Call after each failed attempt to connect. */
+void tm_outage_begin(struct thin_mount *m, int err, const char *cause);
+/* Whether no gateway is available, or the current one is silent. Call it again at each tick. */
+bool tm_is_offline(const struct tm_call *c);
+bool tm_is_follower(struct tm_call *c);
+/* Whether the caller only waits to end. c->req must be set, and a flush must be described. */
+bool tm_caller_is_gone(const struct tm_call *c);
 
 /* ---- nodes.c ---- */
 
@@ -293,6 +309,8 @@ int tm_recovery_step(struct thin_mount *m);
 /* ---- names.c, listings.c, files.c and locks.c ---- */
 
 void tm_names_set_ops(struct fuse_lowlevel_ops *ops);
+/* Updates m->space in the background. It also finds out whether an outage has ended. */
+void tm_refresh_space(struct thin_mount *m);
 void tm_listings_set_ops(struct fuse_lowlevel_ops *ops);
 void tm_listings_free(struct thin_mount *m);
 void tm_files_set_ops(struct fuse_lowlevel_ops *ops);
