@@ -75,14 +75,17 @@ def check_groups(root: Root, log: str, has_glibc: bool) -> None:
 
 
 def check_mirror(root: Root) -> None:
-    """The link verifies the source's brokers and registry with the host's authorities."""
+    """The link verifies the source's brokers and registry with the host's authorities, and so does
+    a thin client. A final dot is not part of the name in a certificate."""
     with broker(root, "/b", "--kafka", "127.0.0.1:9093", "--advertise", f"{NAME}:9093", "--http",
                 "127.0.0.1:8443", "--tls-cert", "/certs/s.pem", "--tls-key", "/certs/s.key",
                 "--anonymous"):
+        assert "thin clients need a login" in root.output(
+            "topicfs", "file", "--url", f"https://{NAME}.:8443", "ls", "topics", status=1)
         root.run("cd /b/mnt; mkdir topics/m; echo copied >> topics/m/0")
         root.run("cd /b/mnt/schemas; mkdir m-value; echo '{\"type\":\"string\"}' > m-value/1")
         root.run("mkdir /a/mnt/links/b")
-        root.write("/a/mnt/links/b/config", f"bootstrap.servers={NAME}:9093\ntopics=m\n"
+        root.write("/a/mnt/links/b/config", f"bootstrap.servers={NAME}.:9093\ntopics=m\n"
                    f"security.protocol=SSL\nschema.registry.url=https://{NAME}:8443\n")
         root.write("/a/mnt/links/b/control", "start\n")
         for path, text in ("topics/m/0", "copied"), ("schemas/m-value/1", "string"):

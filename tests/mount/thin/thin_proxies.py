@@ -95,6 +95,13 @@ def check_names():
     assert f"\nHost: {NAME}:{port}\r".encode() in heads[1], heads
 
 
+def check_host_header():
+    with Beside("http", "--data", DATA, mount=None) as local:
+        for host, status in ("localhost.", b"200"), (NAME + ".", b"403"):
+            assert_eq(status, run("curl", "-so", "/dev/null", "-w", "%{http_code}", "-H",
+                                  "Host: " + host, f"127.0.0.1:{local.port}/api/v1/topics"))
+
+
 def check_jobs_inherit_no_socket():
     make_topic("jobs")
     make_group("q", "mode=queue")
@@ -114,5 +121,6 @@ with Broker() as broker, Gateway() as gateway, Proxy(tunnel) as forward:
     check_proxy_with_tls()
     check_mistakes(forward)
     check_names()
+    check_host_header()
     check_jobs_inherit_no_socket()
     assert b"libcurl" not in run("cat", f"/proc/{broker.pid}/maps")
