@@ -138,7 +138,12 @@ def check_read_once():
         make_topic(name)
         assert_eq(0, via.produce(name.encode(), big))
     on_disk(DATA, "opened")
-    assert bytes_read("untouched") + len(big) // 2 < bytes_read("opened")
+    untouched, verified = bytes_read("untouched"), bytes_read("opened")
+    if THREADED:
+        # An I/O thread could load an evicted page unnoticed, so every batch is verified.
+        assert min(untouched, verified) > len(big), (untouched, verified)
+    else:
+        assert untouched + len(big) // 2 < verified, (untouched, verified)
 
 
 def check_cluster():
