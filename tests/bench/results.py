@@ -3,6 +3,10 @@ import statistics
 
 TOLERANCE = 0.1  # a result may miss its target by this share without failing the run
 OK, CLOSE, MISSED, NO_RESULT, NO_CLAIM = "ok", "close", "MISSED", "NO RESULT", "no claim"
+# Against one of these references, topicfs runs with sync=false, except in the groups that measure
+# what its syncs cost.
+UNSYNCED_REFERENCES = {"forward", "empty", "native", "Kafka", "MM2", "beanstalkd"}
+SYNCED_GROUPS = {"defaults", "flush", "fsync"}
 
 
 class Metric:
@@ -38,6 +42,7 @@ class Row:
         self.rounds, self.seconds = rounds, 0
         self.samples = {name: Samples() for name in arms}
         self.is_default = is_reported or any(metric.target for metric in metrics)
+        self.opts_out = group not in SYNCED_GROUPS and bool(UNSYNCED_REFERENCES & arms.keys())
 
 
 def percentile(hist, share):
@@ -127,7 +132,7 @@ def result_of(row, metric, is_fuse_slow):
             "figures": {name: [metric_of(run, metric.metric) for run in samples.good()]
                         for name, samples in row.samples.items()},
             "target": metric.target, "verdict": judged, "is_starved": metric.is_starved,
-            "seconds": row.seconds}
+            "opts_out": row.opts_out, "seconds": row.seconds}
 
 
 def results_of(rows, is_fuse_slow):
@@ -166,8 +171,9 @@ def cells_of(result):
         mark = " (starved)" if result["is_starved"] else ""
         reference = f"{result['under']}{mark} {figure(result['reference'], result['unit'])}"
         quotient = "-" if result["ratio"] is None else f"{result['ratio']:.2f}"
-    return [result["row"], result["title"], figure(result["value"], result["unit"]), reference,
-            quotient, target, result["verdict"], f"{result['seconds']:.0f} s"]
+    return [result["row"], result["title"] + " (sync=false)" * result["opts_out"],
+            figure(result["value"], result["unit"]), reference, quotient, target,
+            result["verdict"], f"{result['seconds']:.0f} s"]
 
 
 def table(results):

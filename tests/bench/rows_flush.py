@@ -35,7 +35,8 @@ def rows(bench, preexec, Row, Metric):
 
     def topicfs(size):
         client = built_client(bench)
-        with Topicfs(bench, preexec, size) as server:
+        # Only the topics with flush.messages=1 sync, as in Kafka.
+        with Topicfs(bench, preexec, size, settings=("log.sync=false",)) as server:
             server.franz_go(client, 1, WORKLOADS)
             single = server.franz_go(client, SECONDS, ["flush_single"])
             runs = [bulk(server, client, size) for _ in range(BULK_RUNS)]

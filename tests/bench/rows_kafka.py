@@ -189,7 +189,7 @@ class Topicfs(Server):
             self.addresses.append(kafka)
             self.processes.append(spawn(
                 [program, "broker", "--data", self.dirs[i], "--kafka", kafka, *secure,
-                 *bench.no_trash,
+                 *bench.options(),
                  *(word for setting in settings for word in ("--set", setting)),
                  *(cluster if size > 1 else [])], preexec))
         if certs:

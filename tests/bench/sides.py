@@ -248,9 +248,10 @@ class Topicfs(Side):
     def fresh(self, files=1):
         topic = os.path.join(self.mount.dir, "topics", "bench-" + self.next_name() + "x")
         touch(["mkdir", topic])
-        if files > 1:
-            touch(["sh", "-c", 'printf "num.partitions=%s\n" "$2" > "$1"', "sh",
-                   os.path.join(topic, "config"), str(files)])
+        settings = f"num.partitions={files}\n" * (files > 1) + "sync=false\n" * self.bench.opts_out
+        if settings:
+            touch(["sh", "-c", 'printf %s "$2" > "$1"', "sh", os.path.join(topic, "config"),
+                   settings])
         return os.path.join(topic, "{}")
 
     def drop(self, pattern, files=1):
