@@ -8,6 +8,7 @@
 #include "fusefs/groups/stream_name.h"
 #include "fusefs/parked.h"
 #include "fusefs/write/marks.h"
+#include "lib/protocol/roaming.h"
 
 /* How an open file is read. The relay stores these values, so they must not change. */
 enum read_mode {
@@ -95,7 +96,9 @@ struct handle {
 	bool is_guests_member;		/* another mount has opened it */
 	bool sends_state, is_state_new; /* that mount keeps its state; the state has changed */
 	bool is_socket_member;		/* a client of a socket keeps its state */
-	bool has_lost_member;		/* this broker has stopped coordinating its group */
+	bool has_continued;	   /* it was opened with a state, and keeps its exact position */
+	struct roaming_id roaming; /* of a roaming file */
+	bool has_lost_member;	   /* this broker has stopped coordinating its group */
 
 	int32_t last_reader; /* thread; 0: none yet */
 	int32_t last_tgid;   /* its process, once it was asked for */

@@ -64,7 +64,7 @@ fusefs/keys_CHECKS := key_*
 FOLDERS += fusefs/groups
 fusefs/groups_SRC := group_files.c group_names.c join.c member.c member_lines.c member_span.c \
 	member_state.c member_window.c peek.c stream_commit.c stream_end.c stream_name.c worker.c \
-	worker_render.c
+	worker_render.c worker_roaming.c
 fusefs/groups_TESTS := test_stream_name.c
 fusefs/groups_USES := $(fusefs_BELOW) fusefs lib/protocol
 fusefs/groups_CHECKS := group_streams queue_streams group_away group_batches \
@@ -101,7 +101,7 @@ fusefs/forward_CHECKS := cluster_pieces cluster coordinators letters transaction
 
 # File operations for the clients of the broker's socket.
 FOLDERS += fusefs/socket
-fusefs/socket_SRC := open_file.c path.c reader_resume.c service.c thin_ops.c \
+fusefs/socket_SRC := open_file.c path.c reader_resume.c roaming_file.c service.c thin_ops.c \
 	thin_state.c
 fusefs/socket_USES := $(fusefs_BELOW) lib/protocol fusefs
 fusefs/socket_CHECKS := socket_* thin_resume thin_service

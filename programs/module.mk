@@ -110,7 +110,7 @@ programs/offline_CHECKS := test_verify dump_records verify_flips
 
 # Small subcommands: top, bench, cert, reload and starting a gateway.
 FOLDERS += programs/cli
-programs/cli_SRC := bench.c cert.c child.c file.c gateway.c pipe.c pipe_command.c \
+programs/cli_SRC := bench.c cert.c child.c file.c gateway.c outage.c pipe.c pipe_command.c \
 	find_mount.c health.c reach.c terminal.c \
 	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c sandbox.c \
 	sandbox_keeper.c top.c work.c work_commit.c \

@@ -335,3 +335,8 @@ bool be_has_deleted_errno(struct host *host)
 {
 	return metadata_version(host_metadata(host)) >= SINCE_DELETED_ERRNO;
 }
+
+bool be_allows_roaming(struct host *host)
+{
+	return metadata_version(host_metadata(host)) >= SINCE_ROAMING;
+}

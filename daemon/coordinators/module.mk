@@ -32,7 +32,8 @@ daemon/coordinators/groups_CHECKS := commit_rules sweep_groups damage_groups res
 # Work queues: leases, acknowledgments and their stored state.
 FOLDERS += daemon/coordinators/queues
 daemon/coordinators/queues_SRC := queues.c queues_ack.c queues_feed.c queues_log.c queues_mounts.c \
-	queues_backlog.c queues_problems.c queues_scan.c queues_text.c queues_worker.c
+	queues_backlog.c queues_problems.c queues_roaming.c queues_scan.c queues_text.c \
+	queues_worker.c
 daemon/coordinators/queues_USES := $(daemon/coordinators/groups_USES) daemon/coordinators/groups
 daemon/coordinators/queues_CHECKS := queue_rules queue_workers queue_retention queue_store_down \
 	mixed queue_access queue_ack queue_hand_over queue_lost_end queue_mode queue_turns \

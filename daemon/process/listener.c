@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -332,6 +333,15 @@ static bool receive(struct channel *c)
 	return true;
 }
 
+/* Whether the end of the input is a gateway's request to drain the connection (socket.h). */
+static bool asks_for_drain(const struct peer *p)
+{
+	struct pollfd fd = { .fd = p->socket.fd, .events = POLLRDHUP };
+
+	return p->stream->service == &p->listener->streams->services[SOCKET_THIN] &&
+	       poll(&fd, 1, 0) == 1 && fd.revents == POLLRDHUP;
+}
+
 static void on_event(struct channel *c, uint32_t events)
 {
 	struct peer *p = c->peer;
@@ -340,7 +350,10 @@ static void on_event(struct channel *c, uint32_t events)
 
 	/* A gateway sends nothing during a loan, so an event means that it has left. */
 	if (c == &p->socket && has_input && (has_left || c != current(p) || !receive(c))) {
-		peer_free(p);
+		if (asks_for_drain(p))
+			stream_drain(p->stream);
+		else
+			peer_free(p);
 		return;
 	}
 	/* The gateway handles the end of the client's connection. */

@@ -610,7 +610,7 @@ static int serve(struct server *s)
 /* A clean end: nothing new comes in, what was accepted is finished, what waits is answered. */
 static int stop(struct server *s)
 {
-	int64_t until = host_mono_us() / 1000 + STOP_MS;
+	const int64_t start_ms = host_mono_us() / 1000, until = start_ms + STOP_MS;
 	struct pollfd pfd[] = { { io_disk_event_fd(s->disk), POLLIN, 0 },
 				{ s->cluster ? cluster_fd(s->cluster) : -1, POLLIN, 0 } };
 	const char *unfinished;
@@ -626,6 +626,13 @@ static int stop(struct server *s)
 		tiering_stop(s->broker.host.tiering);
 	while (!r && host_mono_us() / 1000 < until) {
 		r = round_turn(&s->round, &cnt);
+		/* As in a reload, the socket's clients get the results of the changes that have
+		 * started. Giving up would make their outcome unknown. */
+		if (files_have_clients(&s->fs) && host_mono_us() / 1000 < start_ms + LEAVE_MS) {
+			if (!cnt && poll(pfd, ARRAY_CNT(pfd), 1) > 0)
+				io_disk_ack(s->disk);
+			continue;
+		}
 		fs_shutdown(&s->fs);
 		parts_give_up(s->broker.host.parts);
 		if (cnt)

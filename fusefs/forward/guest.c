@@ -142,7 +142,7 @@ static void describe_file(struct fs *fs, struct handle *h, struct buf *out)
 {
 	struct handover state = { 0 };
 
-	if (h->mode == READ_QUEUE) {
+	if (h->mode == READ_QUEUE && !h->sends_state) {
 		buf_put_u8(out, REMOTE_HAS_TRAILERS);
 	} else if (h->ops == &producer_file_ops) {
 		h->ops->hand_over(fs, h, &state);
@@ -153,7 +153,7 @@ static void describe_file(struct fs *fs, struct handle *h, struct buf *out)
 		buf_put_le64(out, h->transaction->session);
 	} else if (h->sends_state) {
 		buf_put_u8(out, MEMBER_HAS_STATE);
-		buf_put_u8(out, h->is_resumed ? MEMBER_RESUMED : MEMBER_RESTARTED);
+		buf_put_u8(out, h->has_continued ? MEMBER_RESUMED : MEMBER_RESTARTED);
 		member_put_trailer(fs, h, 0, out);
 	}
 }

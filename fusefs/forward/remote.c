@@ -521,7 +521,9 @@ static void succeed(struct remote *r, struct remote_req *a, struct fs_reply out)
 		return;
 	}
 	if (opens(a)) {
-		remote_ask(r, NULL, NULL, (struct fs_args){ FS_RELEASE, .fh = out.value });
+		remote_ask(
+			r, NULL, NULL,
+			(struct fs_args){ FS_RELEASE, .fh = out.value, .flags = a->release_flags });
 		return;
 	}
 	if (f && f->has_trailers && (a->in.op == FS_READ || a->in.op == FS_WRITE))

@@ -36,6 +36,7 @@ struct remote_file {
 	bool has_trailers; /* it is a worker's file on the coordinator */
 	bool gets_state;   /* it is a member's file there, and the replies carry its state */
 	struct buf state;  /* of a member's file; empty: the member cannot be resumed */
+	int32_t reader;	   /* of a roaming file, until its first open has succeeded */
 	/* The record of a bytewise stream that ends at `next`, until its last byte is read. */
 	struct buf record;
 	/* For a producer, `session` is the writer's session and `next` is the size. For a
@@ -65,10 +66,11 @@ struct remote_req {
 	bool was_first;	  /* it was last sent as REMOTE_FIRST */
 	bool is_bytewise; /* READ: the client gets only the first byte of the reply */
 	bool is_interrupted;
-	bool interrupt_sent; /* the interrupt was forwarded to the coordinator */
-	uint64_t group;	     /* rmdir: the group's serial; 0: none */
-	uint32_t hash;	     /* without a file: the hash that selects its shard */
-	bool lists_shards;   /* a listing of transactions/, at the shard `hash` */
+	uint32_t release_flags; /* OPEN of a file that has been closed since */
+	bool interrupt_sent;	/* the interrupt was forwarded to the coordinator */
+	uint64_t group;		/* rmdir: the group's serial; 0: none */
+	uint32_t hash;		/* without a file: the hash that selects its shard */
+	bool lists_shards;	/* a listing of transactions/, at the shard `hash` */
 };
 
 struct remote {

@@ -16,7 +16,12 @@
 
 void remote_member_open(const struct remote_file *f, struct remote_req *a)
 {
-	struct member_opening o = { f->h->is_socket_member, f->next, f->state.data, f->state.len };
+	const struct member_opening o = { .is_socket = f->h->is_socket_member,
+					  .pos = f->next,
+					  .state = f->state.data,
+					  .state_len = f->state.len,
+					  .roaming = f->h->roaming,
+					  .reader = f->reader };
 
 	if (f->h->kind == NODE_STREAM || f->h->kind == NODE_JOIN)
 		member_put_opening(&a->data, &o);
@@ -27,10 +32,12 @@ void remote_member_opened(struct remote_file *f, const uint8_t *extra, size_t le
 	f->gets_state = (f->h->kind == NODE_STREAM || f->h->kind == NODE_JOIN) && len > 2 &&
 			*extra == MEMBER_HAS_STATE;
 	buf_reset(&f->state);
+	f->reader = 0;
 	if (!f->gets_state)
 		return;
-	member_take_trailer(&f->state, extra + 2, len - 2);
-	if (extra[1] == MEMBER_RESUMED) {
+	member_take_trailer(f->h, &f->state, extra + 2, len - 2);
+	f->h->has_continued = extra[1] == MEMBER_RESUMED;
+	if (f->h->has_continued) {
 		f->is_torn = f->is_stale_due;
 		f->is_stale_due = false;
 	}
@@ -154,7 +161,7 @@ size_t remote_take_state(const struct remote_req *a, int err, const uint8_t *bod
 {
 	if (!a->f || !a->f->gets_state || (a->in.op != FS_READ && a->in.op != FS_WRITE))
 		return len;
-	len = member_take_trailer(&a->f->state, body, len);
+	len = member_take_trailer(a->f->h, &a->f->state, body, len);
 	if (err)
 		remote_put(a->r->fs, a->f);
 	return len;

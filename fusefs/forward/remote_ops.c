@@ -194,8 +194,9 @@ void remote_open(struct fs *fs, struct fs_req *req, struct handle *h, int flags)
 	struct remote_file *f = remote_file_new(fs, h, (uint32_t)flags);
 	struct member_opening o;
 
-	if (f && h->kind == NODE_JOIN && member_get_opening(fs, &o)) {
-		h->is_socket_member = o.is_socket;
+	if (f && member_get_opening(fs, &o) && member_set_keeper(h, &o)) {
+		f->next = o.pos;
+		f->reader = o.reader;
 		buf_put(&f->state, o.state, o.state_len);
 	}
 	if (f) {
@@ -435,10 +436,12 @@ static void remote_close(struct fs *fs, struct handle *h)
 		/* Only requests that reopen the file can be pending, because the kernel does not
 		 * release a file during a request. If the open is in flight, its reply closes the
 		 * file. */
-		if (a->f == f && a->in.op == FS_OPEN && a->sent_ms)
+		if (a->f == f && a->in.op == FS_OPEN && a->sent_ms) {
 			a->f = NULL;
-		else if (a->f == f)
+			a->release_flags = in.flags & FS_RELEASE_RESTART;
+		} else if (a->f == f) {
 			remote_req_free(a);
+		}
 	}
 	if (f->fh)
 		remote_ask(r, NULL, NULL, in);

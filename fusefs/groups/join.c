@@ -151,6 +151,7 @@ static int join_open(struct fs *fs, struct handle *h, const struct where *w, str
 		return -EBADMSG;
 	member_set_caller(fs, h, c);
 	r = take_texts(h->priv, &k, id + k.id_len, &was);
+	h->has_continued = true;
 	return r ? r
 		 : be_member_reclaim(fs->host, h->group, id, &claim, NULL, &was, c, h, &h->member,
 				     why);

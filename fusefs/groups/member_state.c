@@ -1,5 +1,6 @@
 #include "fusefs/groups/member_state.h"
 
+#include "daemon/core/callers/session_process.h"
 #include "fusefs/forward/guest.h"
 
 #define TRAILER_TAIL_LEN 5U
@@ -7,22 +8,34 @@
 void member_put_opening(struct buf *out, const struct member_opening *o)
 {
 	buf_put_u8(out, MEMBER_HAS_STATE);
-	buf_put_u8(out, o->is_socket);
+	buf_put_u8(out, o->roaming.key ? KEEPER_ROAMS : o->is_socket ? KEEPER_SOCKET : KEEPER_NONE);
 	buf_put_le64(out, o->pos);
+	if (o->roaming.key) {
+		buf_put_le64(out, o->roaming.key);
+		buf_put_le64(out, o->roaming.turn);
+		buf_put_le32(out, (uint32_t)o->reader);
+	}
 	buf_put(out, o->state, o->state_len);
 }
 
 bool member_get_opening(const struct fs *fs, struct member_opening *ret)
 {
-	struct member_opening o;
+	struct member_opening o = { 0 };
 	struct cursor c;
+	uint8_t keeper;
 
 	*ret = (struct member_opening){ 0 };
 	cur_init(&c, fs->request->in.data.text, fs->request->in.data.len);
 	if (cur_get_u8(&c) != MEMBER_HAS_STATE)
 		return false;
-	o.is_socket = cur_get_u8(&c);
+	keeper = cur_get_u8(&c);
+	o.is_socket = keeper != KEEPER_NONE;
 	o.pos = cur_get_le64(&c);
+	if (keeper == KEEPER_ROAMS) {
+		o.roaming.key = cur_get_le64(&c);
+		o.roaming.turn = cur_get_le64(&c);
+		o.reader = (int32_t)(cur_get_le32(&c) % SESSION_FOREIGN);
+	}
 	o.state_len = cur_left(&c);
 	o.state = cur_get(&c, o.state_len);
 	if (!c.err)
@@ -30,21 +43,38 @@ bool member_get_opening(const struct fs *fs, struct member_opening *ret)
 	return !c.err;
 }
 
+bool member_set_keeper(struct handle *h, const struct member_opening *o)
+{
+	const bool is_stream = h->kind == NODE_STREAM && !h->options.peeks && !h->options.take;
+
+	if (!o->is_socket || !(is_stream || (h->kind == NODE_JOIN && h->can_write)))
+		return false;
+	h->is_socket_member = true;
+	h->roaming = o->roaming;
+	return true;
+}
+
 void member_begin_open(struct fs *fs, struct handle *h, struct member_opening *ret)
 {
 	h->is_guests_member = fs_is_from(fs, FROM_GUEST);
 	h->sends_state = member_get_opening(fs, ret) && h->is_guests_member;
-	h->is_socket_member = ret->is_socket;
+	member_set_keeper(h, ret);
 	h->is_state_new = true;
 }
 
 void member_set_caller(struct fs *fs, struct handle *h, struct be_caller *c)
 {
+	struct member_opening o;
+
 	c->tgid = handle_tgid(h, c->pid);
 	c->node = guest_node(fs);
 	c->commit = h->options.commit;
 	c->is_socket = h->is_socket_member;
 	c->can_resume = h->is_guests_member ? h->sends_state : fs->remote || c->is_socket;
+	c->key = h->roaming.key;
+	c->turn = h->roaming.turn;
+	if (c->key && fs->request->in.op == FS_OPEN && member_get_opening(fs, &o))
+		c->reader = o.reader;
 }
 
 enum be_close member_close_reason(const struct fs *fs, const struct handle *h)
@@ -103,7 +133,7 @@ void member_put_trailer(struct fs *fs, struct handle *h, size_t data_len, struct
 	buf_put_u8(out, kind);
 }
 
-size_t member_take_trailer(struct buf *state, const uint8_t *body, size_t len)
+size_t member_take_trailer(struct handle *h, struct buf *state, const uint8_t *body, size_t len)
 {
 	size_t state_len;
 	uint8_t kind;
@@ -116,6 +146,7 @@ size_t member_take_trailer(struct buf *state, const uint8_t *body, size_t len)
 	len -= state_len;
 	if (kind == TRAILER_UNCHANGED)
 		return len;
+	h->is_state_new = true;
 	buf_reset(state);
 	buf_put(state, body + len, state_len);
 	if (kind == TRAILER_STATE_AND_DATA)

@@ -3,10 +3,13 @@
  * (docs/internals/decisions/resumed-members.md). It has the format in which the relay saves a
  * stream or `join`. The forwarding mount keeps it. These additions to the messages carry it:
  *
- *   OPEN             u8 MEMBER_HAS_STATE | u8 is_socket | le64 position | state
+ *   OPEN             u8 MEMBER_HAS_STATE | u8 enum member_keeper | le64 position | roaming | state
+ *   roaming          only with KEEPER_ROAMS: le64 key | le64 turn | le32 reader
  *   its reply        u8 MEMBER_HAS_STATE | u8 enum member_reopened | trailer
  *   other replies    trailer, after each READ and WRITE, even a failed one
  *   trailer          state | le32 its length | u8 enum member_trailer
+ *
+ * A queue's stream has such a state only if it roams (worker_roaming.c).
  *
  * A member whose state is empty joins again after a failover.
  */
@@ -17,6 +20,13 @@
 #include "fusefs/file_ops.h"
 
 #define MEMBER_HAS_STATE 'm'
+
+/* Who keeps the state besides the mount. */
+enum member_keeper {
+	KEEPER_NONE,
+	KEEPER_SOCKET, /* a client of the mount's socket, until a few seconds after a restart */
+	KEEPER_ROAMS,  /* a client that can move to another broker (lib/protocol/roaming.h) */
+};
 
 enum member_reopened {
 	MEMBER_RESTARTED, /* it continues at the committed offsets */
@@ -34,11 +44,15 @@ struct member_opening {
 	uint64_t pos;	      /* at which the last read ended */
 	const uint8_t *state; /* borrowed */
 	size_t state_len;
+	struct roaming_id roaming;
+	int32_t reader; /* as in struct be_caller */
 };
 
 void member_put_opening(struct buf *out, const struct member_opening *o);
 /* Decodes the addition to the current OPEN. Returns false with a zeroed *ret if there is none. */
 bool member_get_opening(const struct fs *fs, struct member_opening *ret);
+/* Notes who keeps the file's state, if the file can have one. Returns whether it has a keeper. */
+bool member_set_keeper(struct handle *h, const struct member_opening *o);
 /* Starts to serve the current OPEN of a stream or `join`. */
 void member_begin_open(struct fs *fs, struct handle *h, struct member_opening *ret);
 /* Completes the description of a caller that joins through this file. */
@@ -53,7 +67,7 @@ bool member_get_claim(struct cursor *c, const char **ret_id, struct be_claim *re
 
 /* Appends the trailer to a reply that ends with data_len bytes of data. */
 void member_put_trailer(struct fs *fs, struct handle *h, size_t data_len, struct buf *out);
-/* Updates the state. Returns the length of the reply without its trailer. */
-size_t member_take_trailer(struct buf *state, const uint8_t *body, size_t len);
+/* Updates the state of a forwarded file. Returns the length of the reply without its trailer. */
+size_t member_take_trailer(struct handle *h, struct buf *state, const uint8_t *body, size_t len);
 
 #endif

@@ -56,8 +56,7 @@ static void save(struct fs *fs, const struct handle *h)
 			4);
 }
 
-/* A stream's leases have changed. */
-static void update_state(struct fs *fs, struct handle *h)
+void worker_update_state(struct fs *fs, struct handle *h)
 {
 	struct worker_file *f = h->priv;
 
@@ -135,6 +134,7 @@ static int request_take(struct fs *fs, struct handle *h, const struct be_caller 
 static int worker_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
 		       struct be_why *why)
 {
+	struct member_opening o;
 	int r;
 
 	c->tgid = handle_tgid(h, c->pid);
@@ -144,7 +144,10 @@ static int worker_open(struct fs *fs, struct handle *h, const struct where *w, s
 		return r;
 	if (h->options.take)
 		return request_take(fs, h, c, why);
-	r = join(fs, h, *c, "", why);
+	if (member_get_opening(fs, &o) && o.roaming.key)
+		r = worker_roaming_open(fs, h, c, why);
+	else
+		r = join(fs, h, *c, "", why);
 	if (!r && *why->text)
 		fs_note(fs, -ENOENT, c, h, why->text);
 	return r;
@@ -209,10 +212,10 @@ static void worker_write(struct fs *fs, struct fs_req *req, struct handle *h,
 		r = -EHOSTUNREACH;
 	} else if (is_receive(h)) {
 		r = set_request(fs, h, &c, wr->data, wr->len, &why);
-	} else if (is_stream(h) && h->is_guests_member && !f->text.len) {
+	} else if (is_stream(h) && h->is_guests_member && !h->roaming.key && !f->text.len) {
 		r = reclaim(fs, h, wr->data, wr->len);
 		f->is_reclaimed = true;
-		update_state(fs, h);
+		worker_update_state(fs, h);
 	}
 	if (r == -EAGAIN)
 		fs_redo(req);
@@ -252,7 +255,7 @@ static int place(struct fs *fs, struct fs_req *req, struct handle *h, uint64_t p
 	be_queue_rewind(f->worker, pos);
 	h->frontier = f->text_start = f->take_start = pos;
 	f->is_reclaimed = false;
-	update_state(fs, h);
+	worker_update_state(fs, h);
 	return 0;
 }
 
@@ -278,7 +281,7 @@ static int fill(struct fs *fs, struct handle *h, size_t size, uint64_t pos, stru
 	if (r)
 		f->text.len = (size_t)(f->take_start - f->text_start);
 	else if (is_stream(h))
-		update_state(fs, h);
+		worker_update_state(fs, h);
 	f->is_taken = !r && h->options.take;
 	if (f->is_taken)
 		save(fs, h);
@@ -460,7 +463,7 @@ static int resume_stream(struct fs *fs, struct handle *h, const struct saved_fil
 	f->text_start = f->take_start = k->text_start;
 	buf_put(&f->text, id_text + k->id_len, b->len - sizeof(*k) - k->state_len - k->id_len);
 	h->frontier = MAX(saved->record->frontier, f->text_start);
-	update_state(fs, h);
+	worker_update_state(fs, h);
 	return buf_err(&f->text);
 }
 
@@ -503,7 +506,9 @@ static void hand_over(struct fs *fs, const struct handle *h, struct handover *st
 	state->base = 0;
 	state->opener = f->opener;
 	state->is_torn = f->is_torn || f->is_cut;
-	if (state->join)
+	if (h->roaming.key && state->member)
+		worker_roaming_put_state(h, state->member);
+	else if (state->join)
 		buf_put(state->join, f->state.data, f->state.len);
 }
 

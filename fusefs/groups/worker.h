@@ -10,6 +10,7 @@
  * The *state* of such a file is what another coordinator needs to continue it. For `receive`, it is
  * the request. For a stream, it is the le64 position after the text, followed by the claims of its
  * leases. The mount that has the file open keeps the state, and writes it to the reopened file.
+ * A roaming stream has a larger state, which is passed like that of a group's member.
  */
 #ifndef TOPICFS_FUSEFS_WORKER_H
 #define TOPICFS_FUSEFS_WORKER_H
@@ -42,5 +43,13 @@ static inline uint64_t worker_text_end(const struct worker_file *f)
 /* Leases records for a read of this size, and appends them to the text. Returns the result of
  * be_queue_take(). */
 MUST_CHECK int worker_render(struct fs *fs, struct handle *h, size_t size, struct be_why *why);
+/* A stream's leases have changed. */
+void worker_update_state(struct fs *fs, struct handle *h);
+
+/* worker_roaming.c */
+/* Opens a roaming stream, which continues from the state in the current OPEN if it has one. */
+MUST_CHECK int worker_roaming_open(struct fs *fs, struct handle *h, struct be_caller *c,
+				   struct be_why *why);
+void worker_roaming_put_state(const struct handle *h, struct buf *out);
 
 #endif

@@ -453,7 +453,7 @@ static int claim_all(struct fs *fs, struct handle *h, const struct saved_head *h
 	end = s->span_cnt ? s->spans[s->span_cnt - 1].end : s->text_start;
 	h->frontier = head->text_len && s->span_cnt == 1 ? MIN(MAX(h->frontier, s->text_start), end)
 							 : end;
-	h->is_resumed = true;
+	h->is_resumed = h->has_continued = true;
 	s->is_unplaced = !s->span_cnt && !s->half;
 	claim_progress(fs, h);
 	return 0;

@@ -6,6 +6,7 @@
 #include "fusefs/groups/member_state.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/last_line.h"
+#include "lib/protocol/stream.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -39,12 +40,20 @@ static void on_released(struct client *c)
 	client_finish(c, 0);
 }
 
+static bool may_return(const struct client *c)
+{
+	const struct handle *h = client_handle(c);
+
+	if (h && h->roaming.key)
+		return roaming_file_is_held(c);
+	return c->is_draining && c->q.op != FILES_CLOSE && !client_is_extended(c);
+}
+
 static void release(struct client *c)
 {
-	struct fs_args in = { FS_RELEASE, .fh = c->fh };
+	const struct fs_args in = { FS_RELEASE, .fh = c->fh,
+				    .flags = may_return(c) ? FS_RELEASE_RESTART : 0 };
 
-	if (c->is_draining && c->q.op != FILES_CLOSE && !client_is_extended(c))
-		in.flags = FS_RELEASE_RESTART;
 	client_ask(c, in, on_released);
 }
 
@@ -67,9 +76,16 @@ static void open_file_close(struct client *c)
 		on_released(c);
 }
 
+static void on_last_sync(struct client *c)
+{
+	if (!c->err && c->stream)
+		stream_signal(c->stream, SOCKET_SYNCED);
+	open_file_close(c);
+}
+
 void open_file_abandon(struct client *c)
 {
-	struct handle *h = c->fh ? slots_find(&c->fs->files, c->fh) : NULL;
+	struct handle *h = client_handle(c);
 
 	if (h) {
 		/* After a reload, a thin mount writes the line again, or reports that it cannot. */
@@ -80,7 +96,10 @@ void open_file_abandon(struct client *c)
 		held_line_discard(c->fs, h, cause);
 		last_line_discard(c->fs, h, cause);
 	}
-	open_file_close(c);
+	if (h && c->delays_goodbye && c->thin->file.is_unsynced)
+		client_ask(c, (struct fs_args){ FS_FSYNC, .fh = c->fh }, on_last_sync);
+	else
+		open_file_close(c);
 }
 
 /* ---- Reading and writing ---- */
@@ -279,6 +298,7 @@ static void on_opened(struct client *c)
 	c->is_seekable = !(c->open_flags & FS_OPEN_STREAM);
 	c->flags &= ~(uint32_t)O_TRUNC;
 	c->is_notified = false;
+	roaming_file_on_open(c);
 	if (c->thin && thin_state_on_open(c))
 		release(c);
 	else if (c->q.op == FILES_GET)
@@ -299,6 +319,7 @@ static void ask_open(struct client *c)
 	buf_reset(&c->opening);
 	if (c->q.op == FILES_OPEN && c->q.size == FILES_RESUMABLE && !strcmp(c->name, "join"))
 		member_put_opening(&c->opening, &o);
+	roaming_file_prepare(c);
 	in.data = (struct word){ (const char *)c->opening.data, c->opening.len };
 	if (buf_err(&c->opening))
 		client_finish(c, -ENOMEM);

@@ -39,6 +39,12 @@ static bool releases(const struct client *c)
 	return c->req.in.op == FS_RELEASE || c->req.in.op == FS_RELEASEDIR;
 }
 
+/* The connection only remains for the result of this sync (THIN_WANTS_SYNC). */
+static bool is_last_sync(const struct client *c)
+{
+	return c->req.in.op == FS_FSYNC && c->is_gone && c->delays_goodbye && c->stream;
+}
+
 void client_ask(struct client *c, struct fs_args in, client_step *next)
 {
 	PRE(!c->next && c->is_busy && !c->req.use_cnt);
@@ -48,7 +54,7 @@ void client_ask(struct client *c, struct fs_args in, client_step *next)
 	fs_req_init(&c->req, &c->fs->socket_files->transport, &in);
 	c->next = next;
 	c->was_interrupted = false;
-	if (c->is_gone && !releases(c))
+	if (c->is_gone && !releases(c) && !is_last_sync(c))
 		fs_reply_err(&c->req, -EINTR);
 	else
 		fs_req_run(&c->req);
@@ -141,7 +147,7 @@ static void free_request(struct client *c)
 
 void client_finish(struct client *c, int err)
 {
-	struct buf frame = { 0 };
+	struct buf frame = { 0 }, state = { 0 };
 
 	PRE(c->is_busy && !c->next);
 	if (!c->a.err)
@@ -151,10 +157,12 @@ void client_finish(struct client *c, int err)
 	if (!c->a.err)
 		c->a.data = (struct word){ (const char *)c->data.data, c->data.len };
 	if (!c->is_gone) {
+		roaming_file_respond(c, &state);
 		if (client_is_extended(c))
 			thin_state_respond(c, &frame);
 		else
 			files_put_response(&frame, &c->a);
+		buf_fini(&state);
 		stream_respond(c->stream, &frame);
 		stream_pause(c->stream, c->queued.len);
 	}
@@ -204,6 +212,17 @@ static int32_t choose_hidden_pid(const struct client *c)
 	return 0;
 }
 
+static void on_last_request(const struct client *c)
+{
+	LIST_FOREACH(pos, &c->fs->socket_files->clients) {
+		struct client *other = LIST_ENTRY(pos, struct client, link);
+
+		if (other->thin && other->thin->client_id == c->thin->client_id &&
+		    other->caller.who.uid == c->caller.who.uid)
+			other->thin->is_exiting = true;
+	}
+}
+
 static void begin_queued(struct client *c)
 {
 	struct thin_request q;
@@ -223,6 +242,8 @@ static void begin_queued(struct client *c)
 	if (c->thin) {
 		c->thin->q = q;
 		r = thin_admit(c, is_pid_taken);
+		if (c->q.op == FILES_ACCESS && c->q.flags & FILES_LAST_REQUEST)
+			on_last_request(c);
 	} else if (!c->caller.tgid) {
 		c->caller.tgid = choose_hidden_pid(c);
 		c->process = c->q.process;
@@ -241,7 +262,7 @@ static void begin_queued(struct client *c)
 
 static bool must_interrupt(const struct client *c)
 {
-	return c->is_gone ||
+	return (c->is_gone && !is_last_sync(c)) ||
 	       (c->queued.len && *c->queued.data == THIN_EXTENDED + THIN_INTERRUPT && !releases(c));
 }
 
@@ -278,6 +299,8 @@ static void client_free(struct client *c)
 {
 	if (c->stream)
 		c->stream->session = NULL;
+	if (c->stream && c->delays_goodbye)
+		stream_withdraw(c->stream);
 	list_remove(&c->link);
 	list_remove(&c->run_link);
 	caller_fini(&c->caller);
@@ -305,6 +328,11 @@ static void run(struct client *c)
 bool files_have_more(const struct fs *fs)
 {
 	return fs->socket_files && !list_is_empty(&fs->socket_files->runnable);
+}
+
+bool files_have_clients(const struct fs *fs)
+{
+	return fs->socket_files && !list_is_empty(&fs->socket_files->clients);
 }
 
 void files_step(struct fs *fs)
@@ -381,6 +409,9 @@ static void on_drain(struct socket_stream *s)
 
 	if (!c)
 		return;
+	c->delays_goodbye = c->is_open && c->thin && c->thin->file.wants_sync;
+	if (c->delays_goodbye)
+		stream_delay_goodbye(s);
 	if (c->queued.len)
 		stream_withdraw(s);
 	buf_fini(&c->queued);

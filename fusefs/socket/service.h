@@ -23,6 +23,8 @@ MUST_CHECK int files_start(struct fs *fs, struct streams *streams);
 /* Whether a client's request can continue. files_step() then continues one. */
 bool files_have_more(const struct fs *fs);
 void files_step(struct fs *fs);
+/* During a drain: whether a client has yet to finish its request or to close its file. */
+bool files_have_clients(const struct fs *fs);
 /* Frees the clients. Call it when no operation is pending. Their streams may still exist. */
 void files_free(struct fs *fs);
 

@@ -30,12 +30,14 @@ enum thin_pin { PIN_CALLER, PIN_OPENER, PIN_READER, PIN_WRITER, PIN_CNT };
 struct thin_file {
 	bool is_extended; /* a thin mount has opened it */
 	bool has_read, has_ended, is_torn;
-	uint64_t state_hash; /* of the last state that was sent, or 0 */
+	bool wants_sync, is_unsynced; /* see THIN_WANTS_SYNC */
+	uint64_t state_hash;	      /* of the last state that was sent, or 0 */
 };
 
 /* The additional state of a connection to SOCKET_THIN. */
 struct thin_channel {
 	uint64_t client_id;
+	bool is_exiting;       /* see FILES_LAST_REQUEST */
 	struct thin_request q; /* the current or last request */
 	struct label *pins[PIN_CNT];
 	struct thin_file file;
@@ -50,6 +52,7 @@ struct client {
 	struct socket_stream *stream; /* NULL: the connection has ended */
 	bool is_gone;		      /* the connection has ended, or is about to */
 	bool is_draining;	      /* the current request is its last */
+	bool delays_goodbye;	      /* see stream_delay_goodbye() */
 	bool is_hidden;		      /* its process is outside the broker's PID namespace */
 	uint32_t process;	      /* if so, the number that identifies that process */
 	struct thin_channel *thin;    /* owned; NULL for SOCKET_FILES */
@@ -99,6 +102,12 @@ static inline enum thin_op client_op(const struct client *c)
 	return c->thin ? c->thin->q.op : THIN_BASIC;
 }
 
+/* Returns NULL if no file is open, or if it has no handle. */
+static inline struct handle *client_handle(const struct client *c)
+{
+	return c->is_open && c->fh ? slots_find(&c->fs->files, c->fh) : NULL;
+}
+
 /* service.c */
 /* Starts an operation. Unless it has a node, it is about its name in c->dir, or else about c->node.
  */
@@ -132,6 +141,16 @@ void open_file_begin(struct client *c);
 void open_file_wait(struct client *c);
 /* Closes the file after the connection has ended, and discards its incomplete input. */
 void open_file_abandon(struct client *c);
+
+/* roaming_file.c */
+/* These three do nothing unless the file roams, or the request asks for that. */
+/* Prepares the data of the FS_OPEN. */
+void roaming_file_prepare(struct client *c);
+void roaming_file_on_open(struct client *c);
+/* Completes c->a, which then borrows `state`. */
+void roaming_file_respond(struct client *c, struct buf *state);
+/* Whether the coordinator must hold the member of a file whose connection has ended. */
+bool roaming_file_is_held(const struct client *c);
 
 /* thin_ops.c */
 /* Checks a new request, and sets its process. */

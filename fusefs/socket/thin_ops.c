@@ -74,6 +74,23 @@ void thin_unpin(struct thin_channel *t)
 		labels_pin(&t->pins[i], NULL);
 }
 
+/* A roaming file's last reader can commit and acknowledge, even before its next read. */
+static int set_reader(struct client *c, label_pid_check *is_taken)
+{
+	struct label_key key = { c->thin->client_id, c->caller.who.uid, 0 };
+	struct roaming_open o;
+	struct label *l;
+	int r;
+
+	if (c->is_open || !roaming_get_open(&c->q, &o) || !o.progress.reader)
+		return 0;
+	key.process = o.progress.reader;
+	r = labels_get(c->fs, &key, is_taken, is_remover, &l);
+	if (!r)
+		labels_pin(&c->thin->pins[PIN_READER], l);
+	return r;
+}
+
 int thin_admit(struct client *c, label_pid_check *is_taken)
 {
 	struct thin_channel *t = c->thin;
@@ -93,7 +110,7 @@ int thin_admit(struct client *c, label_pid_check *is_taken)
 	if (c->is_open && t->q.is_extended != t->file.is_extended)
 		return thin_refuse(c, -EINVAL,
 				   "an open file cannot mix plain and extended requests");
-	r = set_process(c, is_taken);
+	r = set_process(c, is_taken) ?: set_reader(c, is_taken);
 	return r == -ENFILE
 		       ? thin_refuse(c, r, "too many processes of thin clients have open files")
 		       : r;

@@ -39,11 +39,6 @@ enum appender_flag {
 	APPENDER_FAILS_CLOSE = 1 << 3,
 };
 
-static struct handle *handle_of_client(const struct client *c)
-{
-	return c->is_open && c->fh ? slots_find(&c->fs->files, c->fh) : NULL;
-}
-
 static const uint8_t *id_of(const struct be_topic *t)
 {
 	static const uint8_t none[ID_LEN];
@@ -168,6 +163,10 @@ static void describe(struct client *c, struct handle *h, struct thin_response *a
 
 	if (c->q.op == FILES_READ && c->q.size && !c->a.err)
 		note_read(c, h);
+	if (c->q.op == FILES_WRITE && !c->a.err)
+		f->is_unsynced = true;
+	else if (c->q.op == FILES_FSYNC && client_op(c) == THIN_BASIC && !c->a.err)
+		f->is_unsynced = false;
 	a->traits = (c->is_seekable ? 0 : THIN_IS_STREAM) | (needs_size ? THIN_NEEDS_SIZE : 0) |
 		    (f->is_torn ? THIN_IS_TORN : 0) | (f->has_ended ? THIN_HAS_ENDED : 0);
 	a->traits |= (kind_of(h) == STATE_APPENDER ? THIN_APPENDS : 0) |
@@ -238,7 +237,7 @@ void thin_state_respond(struct client *c, struct buf *frame)
 {
 	struct thin_response a = { .base = c->a,
 				   .recovery = c->is_open ? THIN_REFRESH : THIN_LOST };
-	struct handle *h = handle_of_client(c);
+	struct handle *h = client_handle(c);
 	struct buf state = { 0 };
 
 	if (c->node.id && !c->a.err) {
@@ -297,8 +296,8 @@ int thin_state_check_open(struct client *c)
 		return 0;
 	if (state.len == HEADER_LEN + sizeof(uint64_t))
 		c->caller.session = le64_load(state.text + HEADER_LEN);
-	/* The client supplies the state, so its session must be in the valid range. */
-	return c->caller.session && c->caller.session < BE_SESSION_UNTRUSTED / 2
+	/* Only the coordinator can tell whether it has assigned this session. */
+	return c->caller.session && !(c->caller.session & BE_SESSION_UNTRUSTED)
 		       ? 0
 		       : refuse_state(c, -EBADMSG);
 }
@@ -346,12 +345,14 @@ static int take_state(struct client *c, struct handle *h)
 
 int thin_state_on_open(struct client *c)
 {
-	struct handle *h = handle_of_client(c);
+	struct handle *h = client_handle(c);
 	int r;
 
 	if (!h)
 		return 0;
 	h->is_thin = true;
+	c->thin->file.wants_sync =
+		c->thin->q.hints & THIN_WANTS_SYNC && kind_of(h) == STATE_APPENDER;
 	if (client_op(c) != THIN_REOPEN)
 		return 0;
 	r = take_state(c, h);

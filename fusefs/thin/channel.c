@@ -3,7 +3,8 @@
  *
  * A channel has one call in flight. Channels are not ordered, and the kernel does not wait for a
  * RELEASE. A close that can have an effect is therefore a *barrier*: later calls on all channels
- * wait for its response.
+ * wait for its response. Similarly, a call about a group waits until that group's roaming files
+ * have been reopened, because its process may be acting as their member.
  *
  * Only tm_channels_advance() frees a channel, and only the loop calls it.
  */
@@ -66,6 +67,7 @@ static struct tm_channel *take_channel(struct thin_mount *m)
 		*ch = (struct tm_channel){ .m = m, .fd = -1 };
 		list_init(&ch->calls);
 		list_init(&ch->due_link);
+		list_init(&ch->resume_link);
 	}
 	list_put(&m->channels, &ch->link);
 	return ch;
@@ -146,7 +148,8 @@ static bool is_barrier(const struct tm_call *c)
 	const struct tm_file *f = c->channel->file;
 
 	if (c->q.base.op != FILES_CLOSE && !(c->is_orphan && c->q.op == THIN_FLUSH))
-		return c->q.op == THIN_NOTE;
+		return c->q.op == THIN_NOTE ||
+		       (c->q.base.op == FILES_ACCESS && c->q.base.flags & FILES_LAST_REQUEST);
 	/* Closing a file of records only stores an incomplete last line. */
 	return !f || !(f->traits & THIN_APPENDS) || f->held.len || f->recovery != THIN_RESUME;
 }
@@ -229,6 +232,13 @@ static bool is_blocking_read(const struct tm_call *c)
 
 /* ---- Connections ---- */
 
+void tm_channel_set_resuming(struct tm_channel *ch, bool is_resuming)
+{
+	if (!is_resuming && tm_channel_is_resuming(ch))
+		list_put_all(&ch->m->due, &ch->m->later);
+	list_set(&ch->m->resuming, &ch->resume_link, is_resuming);
+}
+
 void tm_channel_disconnect(struct tm_channel *ch)
 {
 	/* A child process may still have the descriptor, which would keep it in the epoll set. */
@@ -292,6 +302,7 @@ void tm_channel_reject(struct tm_channel *ch, int err, struct word message)
 	if (may_pass(err) && ch->m->session)
 		return;
 	ch->dial_ms = 0;
+	tm_channel_set_resuming(ch, false);
 	wake_poller(ch);
 	list_init(&calls);
 	list_put_all(&calls, &ch->calls);
@@ -394,6 +405,8 @@ static void on_response(struct tm_channel *ch, struct thin_response *a)
 		buf_put(&ch->file->state, a->state.text, a->state.len);
 		ch->file->frontier = a->frontier;
 	}
+	if (ch->file)
+		roaming_on_response(&ch->file->roaming, c ? c->q.base.op : FILES_WAIT, &a->base);
 	if (ch->is_waiting) {
 		ch->is_waiting = false;
 		if (a->base.value || a->base.err)
@@ -441,7 +454,7 @@ static size_t take_frames(struct tm_channel *ch)
 	while (ch->in.len >= sizeof(int32_t)) {
 		const int32_t len = socket_frame_len(ch->in.data);
 		const uint8_t *body = ch->in.data + sizeof(len);
-		const size_t end = sizeof(len) + (size_t)len;
+		const size_t end = sizeof(len) + (size_t)MAX(len, 0);
 		const bool is_frame = (uint32_t)len <= SOCKET_FRAME_MAX;
 		struct thin_response a;
 
@@ -449,6 +462,8 @@ static size_t take_frames(struct tm_channel *ch)
 			return end - ch->in.len;
 		if (len == SOCKET_GOODBYE)
 			lose(ch, true);
+		else if (len == SOCKET_SYNCED && ch->file)
+			ch->file->is_unsynced = false;
 		else if (is_frame && !ch->is_welcomed)
 			on_welcome(ch, body, (size_t)len);
 		else if (is_frame && !thin_get_response(body, (size_t)len, &a) &&
@@ -490,6 +505,28 @@ void tm_channel_on_event(struct tm_channel *ch)
 
 /* ---- Sending ---- */
 
+/* Whether the path can lead to the group of that roaming file, which is below groups/GROUP/. */
+static bool concerns_group(const char *path, const struct tm_file *f)
+{
+	const char *end = strchr(f->path + strlen("groups/"), '/');
+
+	return !strncmp(path, "transactions/", strlen("transactions/")) ||
+	       (end && !strncmp(path, f->path, (size_t)(end + 1 - f->path)));
+}
+
+static bool awaits_member(const struct tm_call *c)
+{
+	const struct tm_file *own = c->channel->file;
+
+	if (own && own->roaming.is_held)
+		return false;
+	LIST_FOREACH(pos, &c->m->resuming) {
+		if (concerns_group(c->path, LIST_ENTRY(pos, struct tm_channel, resume_link)->file))
+			return true;
+	}
+	return false;
+}
+
 static bool is_behind_barrier(const struct tm_call *c)
 {
 	const struct list *all = &c->m->barriers;
@@ -497,8 +534,11 @@ static bool is_behind_barrier(const struct tm_call *c)
 	const bool is_ordered =
 		c->req || (c->is_orphan && c->q.caller.close != SESSION_CLOSE_KILLED);
 
-	return is_ordered && !list_is_empty(all) &&
-	       LIST_ENTRY(all->next, struct tm_call, barrier_link)->serial < c->serial;
+	if (!is_ordered)
+		return false;
+	return (!list_is_empty(all) &&
+		LIST_ENTRY(all->next, struct tm_call, barrier_link)->serial < c->serial) ||
+	       awaits_member(c);
 }
 
 /* Fails an unsent call that must not wait any longer. */
@@ -574,6 +614,9 @@ static void send_call(struct tm_channel *ch, struct tm_call *c)
 	}
 	if (ch->file && !c->is_recovery)
 		ch->m->hooks->on_send(c);
+	/* An open that is sent again takes the next turn. */
+	if (!ch->file && c->q.base.op == FILES_OPEN && c->q.base.size == FILES_ROAMING)
+		c->q.base.pos++;
 	ch->sent = c;
 	send_request(ch, &c->q);
 }
@@ -611,8 +654,8 @@ static void send_next(struct tm_channel *ch)
 		else
 			finish(c, &a);
 		set_due(ch);
-	} else if ((!c && !ch->poll) || (c && c->is_optional && ch->m->is_down) ||
-		   !make_usable(ch)) {
+	} else if ((!c && !ch->poll && !tm_channel_is_resuming(ch)) ||
+		   (c && c->is_optional && ch->m->is_down) || !make_usable(ch)) {
 		return;
 	} else if (c) {
 		if (!is_behind_barrier(c))
@@ -697,6 +740,7 @@ static void free_channel(struct tm_channel *ch)
 	ch->m->idle_cnt -= ch->is_idle;
 	list_remove(&ch->link);
 	list_remove(&ch->due_link);
+	list_remove(&ch->resume_link);
 	buf_fini(&ch->in);
 	free(ch);
 }

@@ -6,6 +6,7 @@
 
 #include <linux/fuse.h>
 #include <poll.h>
+#include <sys/random.h>
 
 static void ask(fuse_req_t req, const struct tm_file *f, const struct thin_request *q,
 		tm_done *done)
@@ -29,6 +30,7 @@ static void free_file(struct tm_file *f)
 	buf_fini(&f->ahead.bytes);
 	buf_fini(&f->doubtful);
 	buf_fini(&f->state);
+	buf_fini(&f->roaming.state);
 	buf_fini(&f->held);
 	buf_fini(&f->options);
 	free(f->close);
@@ -48,6 +50,7 @@ static void on_closed(struct tm_call *c, const struct thin_response *a)
 	}
 	if (a->base.err || ch->must_reopen)
 		tm_channel_disconnect(ch);
+	tm_channel_set_resuming(ch, false);
 	ch->file = NULL;
 	ch->must_reopen = ch->owes_wakeup = false;
 	slots_remove(&c->m->files, f->fh);
@@ -106,6 +109,7 @@ static struct tm_file *new_file(struct tm_call *c, const struct thin_response *a
 {
 	const struct thin_request close = { .base.op = FILES_CLOSE };
 	const size_t len = strlen(c->path) + 1;
+	struct roaming_open roaming;
 	struct tm_file *f;
 
 	if (a->base.err) {
@@ -134,6 +138,10 @@ static struct tm_file *new_file(struct tm_call *c, const struct thin_response *a
 	f->opener.base.flags &= ~(uint32_t)(O_CREAT | O_EXCL | O_TRUNC);
 	f->write_end = a->recovery == THIN_RESEND ? a->base.value : 0;
 	buf_put(&f->state, a->state.text, a->state.len);
+	if (roaming_get_open(&c->q.base, &roaming)) {
+		f->roaming.id = roaming.id;
+		roaming_on_response(&f->roaming, FILES_OPEN, &a->base);
+	}
 	c->m->hooks->on_response(c, a);
 	return f;
 }
@@ -183,7 +191,18 @@ static struct thin_request open_request(const struct fuse_file_info *fi, mode_t 
 {
 	return (struct thin_request){ .base = { .op = FILES_OPEN,
 						.flags = (uint32_t)fi->flags & THIN_OPEN_FLAGS,
-						.mode = mode } };
+						.mode = mode },
+				      .hints = THIN_WANTS_SYNC };
+}
+
+/* The broker decides which of a group's files roam. Without a key, none does. */
+static void ask_to_roam(const char *path, struct files_request *q)
+{
+	struct roaming roaming = { 0 };
+
+	if (!strncmp(path, "groups/", strlen("groups/")) &&
+	    getrandom(&roaming.id.key, sizeof(roaming.id.key), 0) == sizeof(roaming.id.key))
+		roaming_put_open(&roaming, NULL, q, NULL);
 }
 
 static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -195,6 +214,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (!n)
 		return;
 	q.base.flags |= (uint32_t)n->assumed_flags;
+	ask_to_roam(n->path, &q.base);
 	c = tm_call_new(tm_of(req), req, n->path, &q, on_opened);
 	if (c)
 		c->id = ino;
@@ -419,6 +439,24 @@ void tm_files_release(struct thin_mount *m)
 	for (uint32_t i = 0; (f = slots_from(&m->files, &i)); i++) {
 		if (f->node)
 			release(m, f);
+	}
+}
+
+static void on_session_ended(struct tm_call *c, const struct thin_response *a)
+{
+}
+
+void tm_files_end_session(struct thin_mount *m)
+{
+	const struct thin_request q = { .base = { .op = FILES_ACCESS,
+						  .flags = FILES_LAST_REQUEST } };
+	const struct tm_file *f;
+
+	for (uint32_t i = 0; !m->is_down && (f = slots_from(&m->files, &i)); i++) {
+		if (f->roaming.is_held) {
+			tm_call_start(tm_call_new(m, NULL, "", &q, on_session_ended), NULL);
+			return;
+		}
 	}
 }
 

@@ -149,6 +149,7 @@ int thin_mount_new(const struct thin_mount_host *host, struct thin_mount **ret,
 	list_init(&m->due);
 	list_init(&m->later);
 	list_init(&m->barriers);
+	list_init(&m->resuming);
 	read_clock(m);
 	m->locks = lock_new(LOCK_CNT_MAX);
 	m->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
@@ -177,6 +178,8 @@ int thin_mount_serve(struct thin_mount *m)
 	/* After an unmount every file has been closed, but the kernel drops its unread RELEASEs. */
 	if (m->end == -ENODEV)
 		tm_files_release(m);
+	else
+		tm_files_end_session(m);
 	while (!list_is_empty(&m->barriers) && m->now_ms < until_ms)
 		run_round(m);
 	return m->end == -ENODEV ? 0 : m->end;

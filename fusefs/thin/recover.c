@@ -1,7 +1,8 @@
 /*
  * Continues an open file on a new connection. Each response says how (enum thin_recovery), so this
  * file only keeps what the broker cannot: the bytes that it had merely buffered, a member's options
- * and the kernel's positions. A file is reopened when a call or a poller needs it.
+ * and the kernel's positions. A file is reopened when a call or a poller needs it. A roaming file
+ * (lib/protocol/roaming.h) is reopened at once, because its member is held only for a while.
  */
 #include "fusefs/thin/thin_impl.h"
 
@@ -74,6 +75,7 @@ static void on_written(struct tm_file *f, const struct tm_call *c, uint64_t len)
 static void on_read(struct tm_file *f, const struct tm_call *c, size_t len)
 {
 	f->read_end = c->pos + len;
+	f->reader = c->q.base.process;
 	/* A short read ends a text, but not TOPIC@peek. */
 	f->is_at_end = !len || (len < c->q.base.size && !strchr(f->path, '@'));
 	f->is_stale = f->was_written = f->skips_refresh = false;
@@ -170,6 +172,12 @@ int tm_recovery_step(struct thin_mount *m)
 
 /* ---- Losing a connection ---- */
 
+static void drop_torn_record(struct tm_file *f)
+{
+	f->is_cut |= f->traits & THIN_IS_TORN;
+	f->traits &= ~(uint32_t)THIN_IS_TORN;
+}
+
 static void on_loss(struct tm_channel *ch)
 {
 	struct tm_file *f = ch->file;
@@ -184,13 +192,16 @@ static void on_loss(struct tm_channel *ch)
 	f->owes_sync_error |= f->recovery == THIN_RESUME && f->is_unsynced;
 	f->needs_base = f->recovery == THIN_REJOIN && !(f->traits & THIN_IS_STREAM);
 	f->is_stale = f->recovery == THIN_REFRESH && (f->read_end || f->was_written);
-	f->is_cut |= f->traits & THIN_IS_TORN || (f->is_stale && f->was_written);
-	f->traits &= ~(uint32_t)THIN_IS_TORN;
+	f->is_cut |= f->is_stale && f->was_written;
+	/* The next broker may have the rest of a roaming file's record. */
+	if (!f->roaming.is_held)
+		drop_torn_record(f);
 	f->is_unsynced = false;
+	tm_channel_set_resuming(ch, f->roaming.is_held && !tm_file_is_over(f));
 }
 
-/* The writes of a member have ended with it. Any other change can apply the held bytes, except that
- * a flush never ends a record. */
+/* The writes of a member end with it, or with its state. Any other change can apply the held bytes,
+ * except that a flush never ends a record. */
 static bool may_repeat(const struct tm_call *c)
 {
 	const struct tm_file *f = c->channel->file;
@@ -299,6 +310,9 @@ static bool answer(struct tm_call *c, struct thin_response *a)
 	if (c->q.op == THIN_FLUSH && ch->must_reopen && !f->held.len &&
 	    f->traits & THIN_FAILS_CLOSE)
 		return refuse(a, -EBADMSG, "an earlier line of this open file was rejected");
+	/* Only a close on the broker releases a member that is being held. */
+	if (op == FILES_CLOSE && tm_channel_is_resuming(ch))
+		return false;
 	if (op == FILES_CLOSE || c->q.op == THIN_FLUSH)
 		return ch->must_reopen && !f->held.len;
 	if (op == FILES_FSYNC && c->q.op == THIN_BASIC && f->owes_sync_error) {
@@ -320,6 +334,15 @@ static bool answer(struct tm_call *c, struct thin_response *a)
 
 /* ---- Reopening ---- */
 
+/* A broker that has been sent the file's position continues there. */
+static void on_reopened(struct tm_file *f, const struct tm_call *c, const struct thin_response *a)
+{
+	if (c->q.base.data.len && a->base.mode & FILES_ROAMS)
+		f->needs_base = false;
+	if (!(a->base.mode & FILES_HAS_CONTINUED))
+		drop_torn_record(f);
+}
+
 static void on_step(struct tm_call *c, const struct thin_response *a)
 {
 	struct tm_channel *ch = c->channel;
@@ -339,15 +362,26 @@ static void on_step(struct tm_call *c, const struct thin_response *a)
 	}
 	if (f->step == TM_STEP_HELD)
 		f->replayed_len += a->base.value;
-	f->step = f->step == TM_STEP_OPEN && f->options.len ? TM_STEP_OPTIONS : TM_STEP_HELD;
+	if (f->step == TM_STEP_OPEN)
+		on_reopened(f, c, a);
+	/* The state of a roaming `join` has its options. */
+	f->step = f->step == TM_STEP_OPEN && f->options.len && !f->roaming.state.len
+			  ? TM_STEP_OPTIONS
+			  : TM_STEP_HELD;
 	ch->must_reopen = f->step != TM_STEP_HELD || f->replayed_len < f->held.len;
+	if (!ch->must_reopen)
+		tm_channel_set_resuming(ch, false);
 }
 
 static struct tm_call *reopen(struct tm_channel *ch)
 {
-	const struct tm_file *f = ch->file;
+	struct tm_file *f = ch->file;
 	const size_t left = f->held.len - f->replayed_len;
+	const struct roaming_progress progress = { f->read_end - MIN(f->base, f->read_end),
+						   f->reader, f->traits & THIN_IS_TORN };
 	struct thin_request q = f->step == TM_STEP_OPEN ? f->opener : f->writer;
+	struct buf data = { 0 };
+	struct tm_call *c;
 
 	if (f->step == TM_STEP_OPTIONS) {
 		q.base.data = tm_bytes(&f->options);
@@ -360,8 +394,12 @@ static struct tm_call *reopen(struct tm_channel *ch)
 		q.op = THIN_REOPEN;
 		q.base.pos = f->recovery == THIN_RESEND ? f->write_end : f->frontier;
 		q.extra = tm_bytes(&f->state);
+	} else if (f->roaming.id.key) {
+		roaming_put_open(&f->roaming, &progress, &q.base, &data);
 	}
-	return tm_call_new(ch->m, NULL, f->path, &q, on_step);
+	c = buf_err(&data) ? NULL : tm_call_new(ch->m, NULL, f->path, &q, on_step);
+	buf_fini(&data);
+	return c;
 }
 
 const struct tm_file_hooks tm_recovery_hooks = { .answer = answer,

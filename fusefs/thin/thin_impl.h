@@ -11,6 +11,7 @@
 #include "fusefs/slots.h"
 #include "fusefs/thin/thin_mount.h"
 #include "lib/base/table.h"
+#include "lib/protocol/roaming.h"
 #include "lib/protocol/thin.h"
 
 #include <fuse3/fuse_lowlevel.h>
@@ -67,8 +68,9 @@ struct tm_file_hooks {
 };
 
 struct tm_channel {
-	struct list link;     /* thin_mount.channels or .idle */
-	struct list due_link; /* thin_mount.due or .later */
+	struct list link;	 /* thin_mount.channels or .idle */
+	struct list due_link;	 /* thin_mount.due or .later */
+	struct list resume_link; /* thin_mount.resuming */
 	struct thin_mount *m;
 	struct tm_file *file; /* NULL until the first open has succeeded */
 	struct list calls;
@@ -128,6 +130,8 @@ struct tm_file {
 	enum thin_recovery recovery;
 	uint64_t frontier;
 	struct buf state;
+	struct roaming roaming;
+	uint32_t reader; /* the process that has read last */
 
 	struct buf held;     /* written, but only buffered by the broker */
 	struct buf options;  /* the last line that a member has written */
@@ -175,6 +179,7 @@ struct thin_mount {
 	struct list channels, idle;
 	struct list due, later; /* channels to advance now, and at the next tick */
 	struct list barriers;	/* calls that all later ones wait for */
+	struct list resuming;	/* channels whose roaming files are reopened even without a call */
 	struct tm_channel *notes;
 	unsigned idle_cnt, note_cnt, ahead_cnt;
 	uint64_t serial, loss_cnt;
@@ -216,6 +221,11 @@ static inline bool tm_file_is_over(const struct tm_file *f)
 				(f->recovery == THIN_LOST || f->traits & THIN_HAS_ENDED));
 }
 
+static inline bool tm_channel_is_resuming(const struct tm_channel *ch)
+{
+	return !list_is_empty(&ch->resume_link);
+}
+
 /* ---- channel.c ---- */
 
 /* Copies the request. Without memory, it fails req and returns NULL. */
@@ -233,6 +243,8 @@ void tm_refuse(fuse_req_t req, const char *path, int err, const char *text);
 /* Ends a connection on which nothing is in flight. Unless the error may pass, the calls fail. */
 void tm_channel_reject(struct tm_channel *ch, int err, struct word message);
 void tm_channel_disconnect(struct tm_channel *ch);
+/* Adds the channel to thin_mount.resuming, or removes it. */
+void tm_channel_set_resuming(struct tm_channel *ch, bool is_resuming);
 void tm_channel_on_event(struct tm_channel *ch);
 void tm_channels_advance(struct thin_mount *m);
 void tm_channels_free(struct thin_mount *m);
@@ -316,6 +328,8 @@ void tm_listings_free(struct thin_mount *m);
 void tm_files_set_ops(struct fuse_lowlevel_ops *ops);
 /* Closes all files, which stores their incomplete lines. */
 void tm_files_release(struct thin_mount *m);
+/* The mount stops although files are open. Their members then need not be held. */
+void tm_files_end_session(struct thin_mount *m);
 void tm_files_free(struct thin_mount *m);
 void tm_locks_set_ops(struct fuse_lowlevel_ops *ops);
 void tm_locks_on_flush(struct thin_mount *m, struct tm_file *f, uint64_t owner);

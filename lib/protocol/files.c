@@ -58,13 +58,19 @@ void files_put_request(struct buf *out, const struct files_request *q)
 	socket_frame_end(out, start);
 }
 
+static uint32_t data_max(const struct files_request *q)
+{
+	if (q->op == FILES_OPEN && q->size == FILES_ROAMING)
+		return FILES_ROAMING_MAX;
+	if (q->op == FILES_OPEN)
+		return q->size == FILES_RESUMABLE ? FILES_DATA_MAX : 0;
+	return q->op == FILES_PUT || q->op == FILES_WRITE ? FILES_DATA_MAX : 0;
+}
+
 static bool is_valid(const struct files_request *q)
 {
-	bool has_data = q->op == FILES_PUT || q->op == FILES_WRITE ||
-			(q->op == FILES_OPEN && q->size == FILES_RESUMABLE);
-
 	return !q->name[FILES_NAME_LEN - 1] && q->size <= FILES_DATA_MAX &&
-	       q->data.len <= (has_data ? FILES_DATA_MAX : 0) &&
+	       q->data.len <= data_max(q) &&
 	       (q->pos == FILES_POS_CURRENT || q->pos <= INT64_MAX - FILES_DATA_MAX) &&
 	       q->path.len < (files_op_has_path(q->op) ? FILES_PATH_LEN : 1) &&
 	       (!q->path.len || !memchr(q->path.text, 0, q->path.len));
@@ -104,10 +110,11 @@ void files_put_response_body(struct buf *out, const struct files_response *a)
 	buf_put_le32(out, (uint32_t)a->err);
 	buf_put_le64(out, a->value);
 	buf_put_le32(out, a->mode);
-	buf_put_le32(out, a->uid);
+	buf_put_le32(out, a->mode & FILES_HAS_STATE ? (uint32_t)a->roaming_state.len : a->uid);
 	buf_put_le32(out, a->gid);
 	buf_put_word16(out, a->message);
 	buf_put(out, a->data.text, a->data.len);
+	buf_put(out, a->roaming_state.text, a->roaming_state.len);
 }
 
 void files_put_response(struct buf *out, const struct files_response *a)
@@ -122,6 +129,7 @@ int files_get_response(const void *data, size_t len, struct files_response *ret)
 {
 	struct files_response a;
 	struct cursor c;
+	size_t state_len;
 
 	cur_init(&c, data, len);
 	a.err = (int32_t)cur_get_le32(&c);
@@ -130,7 +138,9 @@ int files_get_response(const void *data, size_t len, struct files_response *ret)
 	a.uid = cur_get_le32(&c);
 	a.gid = cur_get_le32(&c);
 	a.message = cur_get_word(&c, cur_get_le16(&c));
-	a.data = cur_get_word(&c, cur_left(&c));
+	state_len = a.mode & FILES_HAS_STATE ? a.uid : 0;
+	a.data = cur_get_word(&c, cur_left(&c) - MIN(state_len, cur_left(&c)));
+	a.roaming_state = cur_get_word(&c, state_len);
 	if (c.err || a.err > 0 || a.err < -ERRNO_MAX)
 		return -EBADMSG;
 	*ret = a;

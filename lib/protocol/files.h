@@ -10,6 +10,8 @@
  *	           u64 pos, u32 size, u16 path length, path, data
  *	response:  i32 errno, u64 value, u32 mode, u32 uid, u32 gid, u16 message length, message,
  *	           data
+ *
+ * The responses about a roaming file (roaming.h) can have a state after their data.
  */
 #ifndef TOPICFS_PROTOCOL_FILES_H
 #define TOPICFS_PROTOCOL_FILES_H
@@ -38,6 +40,13 @@
 /* As `size` of the FILES_OPEN of a `join` file: after a restart of the broker, the client opens the
  * file again with its last state as `data`, and continues as the same member. */
 #define FILES_RESUMABLE 1U
+/* As `size` of a FILES_OPEN: if the file is a group's stream or `join`, it roams (roaming.h). */
+#define FILES_ROAMING 2U
+/* The most data of such an open. */
+#define FILES_ROAMING_MAX (4U * FILES_DATA_MAX)
+/* As `flags` of FILES_ACCESS from a thin client: the client is exiting, so the broker does not hold
+ * its roaming files when their connections end. */
+#define FILES_LAST_REQUEST 1U
 /*
  * A FILES_PUT with a `size` is a *query*, which only a queue's `receive` accepts. After the write,
  * it reads up to `size` bytes without blocking. Unless that returns an error or whole lines, the
@@ -92,11 +101,20 @@ struct files_request {
 	struct word path, data; /* borrowed */
 };
 
+/* Bits of `mode` in the responses about a roaming file. No file mode has them. */
+enum files_roaming_bit {
+	FILES_ROAMS = 1 << 24,
+	FILES_HAS_CONTINUED = 1 << 25,	  /* the open has kept even a partly read record */
+	FILES_HAS_STATE = 1 << 26,	  /* a new one, whose length is sent as `uid` */
+	FILES_STATE_LACKS_DATA = 1 << 27, /* the response's data is also the end of the state */
+};
+
 struct files_response {
 	int err; /* 0 or a negative errno */
 	uint64_t value;
 	uint32_t mode, uid, gid;
 	struct word message, data; /* borrowed; the message may be empty */
+	struct word roaming_state; /* borrowed; with FILES_HAS_STATE */
 };
 
 static inline bool files_op_has_path(enum files_op op)

@@ -11,7 +11,8 @@
  * lengths are signals without a body; see below.
  *
  * If the client closes a SOCKET_KAFKA connection, the broker drops the requests that it has not
- * read.
+ * read. If a gateway shuts down only its sending side of a SOCKET_THIN connection, the broker ends
+ * that connection as in a reload, with SOCKET_GOODBYE.
  *
  * SOCKET_REPORTS carries the reports of gateways (report.h), and SOCKET_THIN the file operations
  * of thin clients (thin.h).
@@ -97,6 +98,9 @@
 /* No request is pending, and a new connection would serve the client equally well. The gateway may
  * close this one, unless it has sent another request. Only a hello with may_release gets it. */
 #define SOCKET_STATELESS (-8)
+/* The writes to the open file are on disk, and SOCKET_GOODBYE follows. Only a file that was opened
+ * with THIN_WANTS_SYNC (thin.h) gets this signal. */
+#define SOCKET_SYNCED (-9)
 /* The longest request from a Kafka client: Kafka's socket.request.max.bytes. */
 #define SOCKET_CLIENT_REQUEST_MAX (100U * 1024U * 1024U)
 

@@ -251,9 +251,14 @@ static void end_with(struct socket_stream *s, int32_t signal)
 	mark_changed(s);
 }
 
+static bool is_draining(const struct socket_stream *s)
+{
+	return s->is_draining || s->streams->is_draining;
+}
+
 static void end_if_drained(struct socket_stream *s)
 {
-	if (s->streams->is_draining && !s->pending_cnt && !stream_is_lent(s))
+	if (is_draining(s) && !s->pending_cnt && !stream_is_lent(s))
 		end_with(s, SOCKET_GOODBYE);
 }
 
@@ -301,8 +306,7 @@ static bool has_frame(const struct socket_stream *s)
 
 static bool is_listening(const struct socket_stream *s)
 {
-	return !s->is_ending && !s->streams->is_draining &&
-	       (s->loan == LOAN_NONE || s->loan == LOAN_ACTIVE);
+	return !s->is_ending && !is_draining(s) && (s->loan == LOAN_NONE || s->loan == LOAN_ACTIVE);
 }
 
 static bool may_dispatch(const struct socket_stream *s)
@@ -609,9 +613,15 @@ void stream_signal(struct socket_stream *s, int32_t signal)
 
 void stream_withdraw(struct socket_stream *s)
 {
-	PRE(s->pending_cnt && s->streams->is_draining && !s->loan);
+	PRE(s->pending_cnt && is_draining(s) && !s->loan);
 	s->pending_cnt--;
 	end_if_drained(s);
+}
+
+void stream_delay_goodbye(struct socket_stream *s)
+{
+	PRE(is_draining(s));
+	s->pending_cnt++;
 }
 
 void stream_hang_up(struct socket_stream *s)
@@ -735,18 +745,23 @@ unsigned streams_abort(struct streams *all, enum socket_service service, int32_t
 	return cnt;
 }
 
+void stream_drain(struct socket_stream *s)
+{
+	if (s->is_draining)
+		return;
+	s->is_draining = true;
+	/* The gateway has no copy of a lent connection's requests, so none is withdrawn. */
+	if (stream_is_lent(s))
+		stream_end_loan(s);
+	else if (s->service)
+		s->service->drain(s);
+	end_if_drained(s);
+	mark_changed(s);
+}
+
 void streams_drain(struct streams *all)
 {
 	all->is_draining = true;
-	LIST_FOREACH(pos, &all->all) {
-		struct socket_stream *s = LIST_ENTRY(pos, struct socket_stream, link);
-
-		/* The gateway has no copy of a lent connection's requests, so none is withdrawn. */
-		if (stream_is_lent(s))
-			stream_end_loan(s);
-		else if (s->service)
-			s->service->drain(s);
-		end_if_drained(s);
-		mark_changed(s);
-	}
+	LIST_FOREACH(pos, &all->all)
+		stream_drain(LIST_ENTRY(pos, struct socket_stream, link));
 }

@@ -25,7 +25,7 @@ struct stream_service {
 	/* Handles a request, whose bytes are valid only during the call. The service must call
 	 * stream_respond() once for each request, in order, now or later. */
 	void (*request)(struct socket_stream *s, const uint8_t *data, size_t len);
-	/* The process is about to end. The service responds to the pending requests that it can
+	/* The connection is about to end. The service responds to the pending requests that it can
 	 * finish, and calls stream_withdraw() for those that have changed nothing. */
 	void (*drain)(struct socket_stream *s);
 	/* The connection has ended. The stream is freed after the call. */
@@ -122,7 +122,7 @@ struct socket_stream {
 	unsigned pending_cnt;	/* requests without a response */
 	size_t parked_bytes;	/* see stream_park() */
 	struct memory_claim requests, responses;
-	bool is_paused, is_ending;
+	bool is_paused, is_draining, is_ending;
 	struct list link, run_link, change_link;
 };
 
@@ -151,6 +151,8 @@ void stream_free(struct socket_stream *s);
 bool stream_wants_input(const struct socket_stream *s);
 /* Consumes received bytes, and dispatches the requests that they complete. */
 void stream_receive(struct socket_stream *s, const void *data, size_t len);
+/* Like streams_drain(), for one stream. The service's drain callback runs inside this call. */
+void stream_drain(struct socket_stream *s);
 /* Saves a copy while a large request arrives: returns the place for its next *ret_len bytes, or
  * NULL. Pass that pointer to stream_receive(). */
 void *stream_room(struct socket_stream *s, size_t *ret_len);
@@ -188,6 +190,8 @@ void stream_send_ahead(struct socket_stream *s, struct buf *frame);
 void stream_signal(struct socket_stream *s, int32_t signal);
 /* Takes back the newest pending request during a drain. The client will send it again. */
 void stream_withdraw(struct socket_stream *s);
+/* During a drain, delays SOCKET_GOODBYE until one more stream_withdraw(). */
+void stream_delay_goodbye(struct socket_stream *s);
 /* Sends SOCKET_HANG_UP and ends the connection. Later responses are dropped. */
 void stream_hang_up(struct socket_stream *s);
 /* Changes the bytes that the service keeps for pending requests, from `before` to `after`. */

@@ -107,6 +107,9 @@ struct thin_caller {
 #define THIN_WATCHES 4U
 /* As `hints` of FILES_READ with THIN_IS_BYTEWISE: the response has at most one record. */
 #define THIN_ONE_RECORD 8U
+/* As `hints` of an open: before SOCKET_GOODBYE, the broker syncs the appends to this file and sends
+ * SOCKET_SYNCED. The next broker could not confirm them. */
+#define THIN_WANTS_SYNC 16U
 
 struct thin_request {
 	struct files_request base;
@@ -141,10 +144,11 @@ enum thin_trait {
  * change that, even from THIN_LOST. After every kind of recovery, the held bytes are written again.
  */
 enum thin_recovery {
-	THIN_LOST,    /* it cannot; calls fail with ECONNABORTED */
-	THIN_RESUME,  /* THIN_REOPEN keeps the positions */
-	THIN_RESEND,  /* a resumable producer: the same, and an unanswered write is repeated */
-	THIN_REJOIN,  /* a member or worker: FILES_OPEN, and the broker's positions start at 0 */
+	THIN_LOST,   /* it cannot; calls fail with ECONNABORTED */
+	THIN_RESUME, /* THIN_REOPEN keeps the positions */
+	THIN_RESEND, /* a resumable producer: the same, and an unanswered write is repeated */
+	/* A member or worker: FILES_OPEN. Unless it roams, the broker's positions start at 0. */
+	THIN_REJOIN,
 	THIN_REFRESH, /* a text: FILES_OPEN, and it can be read only from its start */
 	THIN_RECOVERY_CNT,
 };

@@ -90,6 +90,7 @@ static void on_committed(struct pipe *p, uint32_t cnt)
 {
 	p->failure_cnt = p->s.attempt_cnt = 0;
 	retry_reset(&p->retry);
+	p->outage = (struct outage){ 0 };
 	/* After one success, the other half of a failed batch is still to come. */
 	if (cnt == p->batch_cnt && ++p->success_cnt >= 2)
 		p->batch_cnt = MIN(2 * cnt, p->options->batch_cnt);
@@ -165,7 +166,7 @@ static bool process(struct pipe *p)
 	return r != PIPE_ERROR;
 }
 
-/* Runs one session. Returns true if the process must stop, or has caught up with --once. */
+/* Runs until an error. Returns true if the process must stop, or has caught up with --once. */
 static bool serve(struct pipe *p)
 {
 	struct pipe_session *s = &p->s;
@@ -200,10 +201,12 @@ static bool serve(struct pipe *p)
 static bool run_sessions(struct pipe *p)
 {
 	while (!p->is_stopped) {
-		bool is_done = pipe_check_topics(p) && read_epochs(p, &p->s.epochs) &&
-			       pipe_join(p) && serve(p);
-		bool is_outdated = p->s.is_outdated;
+		bool is_open = pipe_check_topics(p) && read_epochs(p, &p->s.epochs) && pipe_join(p);
+		bool is_done = false, is_outdated;
 
+		while (is_open && !(is_done = serve(p)))
+			is_open = pipe_reconnect(p);
+		is_outdated = p->s.is_outdated;
 		pipe_leave(p);
 		if (is_done)
 			break;
@@ -244,8 +247,11 @@ static void *watch_signals(void *pipe)
 	for (unsigned ticks = 0; ticks < STOP_TICKS; ticks += !p->is_running) {
 		number = sigtimedwait(&signals, NULL, &(struct timespec){ 0, STOP_TICK_NS });
 		if (number > 0)
-			_exit(128 + number);
+			break;
 	}
+	mount_end_session(&p->mount);
+	if (number > 0)
+		_exit(128 + number);
 	if (!p->options->is_once)
 		_exit(EXIT_SUCCESS);
 	dprintf(STDERR_FILENO, "topicfs pipe: " STOPPED_EARLY "\n");

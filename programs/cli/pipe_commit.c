@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 
 /* The metadata of an offset after dead letters, followed by the number of bad records in a row. */
@@ -140,6 +141,44 @@ void pipe_leave(struct pipe *p)
 		mount_rmdir(&p->mount, &(struct refusal){ 0 }, "transactions/%s", s->id);
 	buf_fini(&s->reasons);
 	*s = (struct pipe_session){ 0 };
+}
+
+/* ---- Lost connections ---- */
+
+static bool has_lost_id(const struct pipe_session *s)
+{
+	return mount_stream_roams(s->in.stream) &&
+	       (!s->control || mount_file_has_ended(s->control));
+}
+
+/* This fences the previous connection. So an unanswered commit has either taken effect, which the
+ * next pipe_verify() sees, or never will. */
+static bool reopen_id(struct pipe *p)
+{
+	if (!pipe_input_resume(p)) {
+		p->refusal = p->s.in.error;
+		return false;
+	}
+	mount_file_close(p->s.control);
+	p->s.control = NULL;
+	return open_id(p);
+}
+
+bool pipe_reconnect(struct pipe *p)
+{
+	const struct pipe_session *s = &p->s;
+
+	if (!mount_stream_roams(s->in.stream) || p->has_failed || s->is_outdated ||
+	    s->in.has_failed || !(outage_is_cause(&p->refusal) || has_lost_id(s)))
+		return false;
+	do {
+		if (outage_is_cause(&p->refusal))
+			outage_note(&p->outage, &p->retry, "pipe", &p->mount, &p->refusal);
+		poll(NULL, 0, RETRY_MS);
+		if (reopen_id(p))
+			return true;
+	} while (!p->is_stopped && outage_is_cause(&p->refusal));
+	return false;
 }
 
 /* ---- Verifying the records ---- */
@@ -360,8 +399,10 @@ static enum pipe_result transact(struct pipe *p, uint32_t cnt)
 	return p->refusal.err == ENOBUFS ? blame_batch(p) : PIPE_ERROR;
 }
 
-enum pipe_result pipe_commit(struct pipe *p, uint32_t cnt)
+static enum pipe_result try_commit(struct pipe *p, uint32_t cnt)
 {
+	if (has_lost_id(&p->s) && !reopen_id(p))
+		return PIPE_ERROR;
 	for (uint64_t refused = UINT64_MAX;; refused = p->s.generation) {
 		enum pipe_result r = pipe_verify(p, p->s.bad_cnt + cnt);
 
@@ -376,4 +417,14 @@ enum pipe_result pipe_commit(struct pipe *p, uint32_t cnt)
 		if (r != PIPE_ERROR || p->refusal.err != ESTALE || !control(p, "abort\n", NULL))
 			return r;
 	}
+}
+
+enum pipe_result pipe_commit(struct pipe *p, uint32_t cnt)
+{
+	enum pipe_result r;
+
+	do
+		r = try_commit(p, cnt);
+	while (r == PIPE_ERROR && pipe_reconnect(p));
+	return r;
 }

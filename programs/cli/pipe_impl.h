@@ -11,6 +11,9 @@
  * A *session* lasts while the stream is open. An error ends it and discards all uncommitted
  * records, and the next session starts at the committed offsets. A function that returns false has
  * left the reason in `refusal`.
+ *
+ * A thin client's stream roams (programs/client/mount.h), so a lost connection does not end the
+ * session. It only aborts the transaction, which is repeated with the same output.
  */
 #ifndef TOPICFS_DAEMON_PIPE_IMPL_H
 #define TOPICFS_DAEMON_PIPE_IMPL_H
@@ -18,7 +21,7 @@
 #include "daemon/config/options.h"
 #include "lib/base/limits.h"
 #include "programs/cli/child_errors.h"
-#include "programs/cli/retry.h"
+#include "programs/cli/outage.h"
 
 #include <stdatomic.h>
 
@@ -87,6 +90,7 @@ struct pipe {
 	bool was_stale;	 /* a read has failed with ESTALE, so records may have been skipped */
 	struct refusal refusal;
 	struct retry retry;
+	struct outage outage;
 	struct pipe_session s;
 	struct buf output, text;
 	char errors[CHILD_ERRORS_LEN]; /* the end of the last run's standard error, if it failed */
@@ -132,6 +136,9 @@ void pipe_name_id(const struct pipe *p, const char *suffix, char ret[PIPE_NAME_L
 /* pipe_input.c */
 bool pipe_input_open(struct pipe *p);
 void pipe_input_close(struct pipe *p);
+/* Resumes a roaming stream whose connection has ended. Returns false if that has failed. Any error
+ * but an outage is then left in the input. */
+bool pipe_input_resume(struct pipe *p);
 /* Reads the available records until the buffer is full, and keeps the member alive. This can
  * release revoked partitions. Errors are left in the input. */
 void pipe_input_read(struct pipe *p);
@@ -149,6 +156,9 @@ enum pipe_result pipe_run(struct pipe *p, struct word input);
 /* Opens the stream, and finds its member ID. */
 bool pipe_join(struct pipe *p);
 void pipe_leave(struct pipe *p);
+/* Call after an error. If it came from a lost connection that the session can survive, this waits
+ * for the next one and returns true. */
+bool pipe_reconnect(struct pipe *p);
 /* Removes the records that this member may not commit. Returns PIPE_AGAIN if the first cnt records
  * have changed. The result holds until the next read or generation. */
 enum pipe_result pipe_verify(struct pipe *p, uint32_t cnt);

@@ -6,11 +6,13 @@
 #include "programs/cli/pipe_impl.h"
 #include "programs/client/text.h"
 
+#include "lib/protocol/files.h"
 #include "lib/record/json.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdio.h>
 
 #define READ_LEN (256 * KIB)
 /* Each heartbeat adds a record to a full buffer. They stop at this size. */
@@ -19,12 +21,41 @@
 bool pipe_input_open(struct pipe *p)
 {
 	const struct pipe_options *o = p->options;
+	const struct mount *m = &p->mount;
+	char path[FILES_PATH_LEN];
 
+	snprintf(path, sizeof(path), "groups/%s/topics/%s@commit=manual%s.json", o->group, o->from,
+		 o->is_once ? ",until=end" : "");
 	p->s.in.read_ms = clock_read_ms(CLOCK_MONOTONIC);
-	p->s.in.stream = mount_file_open(&p->mount, O_RDONLY | O_NONBLOCK, &p->refusal,
-					 "groups/%s/topics/%s@commit=manual%s.json", o->group,
-					 o->from, o->is_once ? ",until=end" : "");
+	/* A local process cannot move to another broker, so its partitions should not wait for it.
+	 */
+	p->s.in.stream =
+		m->bridge ? mount_stream_open(m, path, &p->refusal)
+			  : mount_file_open(m, O_RDONLY | O_NONBLOCK, &p->refusal, "%s", path);
 	return p->s.in.stream;
+}
+
+static bool must_resume(const struct pipe_input *in)
+{
+	return !in->has_failed && mount_stream_roams(in->stream) &&
+	       mount_file_has_ended(in->stream);
+}
+
+bool pipe_input_resume(struct pipe *p)
+{
+	struct pipe_input *in = &p->s.in;
+
+	if (!must_resume(in))
+		return true;
+	if (mount_stream_resume(in->stream, &in->error)) {
+		p->outage = (struct outage){ 0 };
+		return true;
+	}
+	if (outage_is_cause(&in->error))
+		outage_note(&p->outage, &p->retry, "pipe", &p->mount, &in->error);
+	else
+		in->has_failed = true;
+	return false;
 }
 
 void pipe_input_close(struct pipe *p)
@@ -137,6 +168,8 @@ static bool read_once(struct pipe *p, size_t max)
 	in->is_stale = len == -ESTALE;
 	if (len == -EAGAIN || len == -EINTR || in->is_at_end)
 		return false;
+	if ((len == -ENOTCONN || len == -ECONNABORTED) && must_resume(in))
+		return pipe_input_resume(p);
 	/* The member has timed out, or retention has deleted records. The next read continues. */
 	if (in->is_stale && !was_stale) {
 		fprintf(stderr, "topicfs pipe: %s\n", in->error.detail);
@@ -181,10 +214,10 @@ static int64_t ms_to_heartbeat(const struct pipe *p)
 void pipe_input_read(struct pipe *p)
 {
 	struct pipe_input *in = &p->s.in;
-	bool has_more = true;
+	bool has_more = pipe_input_resume(p);
 
 	/* A read of one byte starts a single record. */
-	if (!wants_more(p) && ms_to_heartbeat(p) <= 0)
+	if (has_more && !wants_more(p) && ms_to_heartbeat(p) <= 0)
 		has_more = read_once(p, 1);
 	while (has_more && (in->lines.len || wants_more(p)))
 		has_more = read_once(p, MAX(READ_LEN, in->lines.len));
@@ -192,13 +225,17 @@ void pipe_input_read(struct pipe *p)
 
 void pipe_input_wait(struct pipe *p, int fd, int64_t timeout_ms)
 {
-	bool polls = wants_more(p) && !p->s.in.is_at_end;
+	const struct pipe_input *in = &p->s.in;
+	const bool is_down = must_resume(in);
+	const bool polls = wants_more(p) && !in->is_at_end && !is_down;
+	const int end_fd = is_down || in->has_failed ? -1 : mount_stream_end_fd(in->stream);
 	struct pollfd fds[] = { { fd, POLLIN, 0 },
 				{ p->is_stopped ? -1 : p->stop_fd, POLLIN, 0 },
-				{ polls ? mount_file_poll_fd(p->s.in.stream) : -1, POLLIN, 0 } };
+				{ polls ? mount_file_poll_fd(in->stream) : -1, POLLIN, 0 },
+				{ end_fd, POLLRDHUP, 0 } };
 
-	timeout_ms = MIN(timeout_ms, ms_to_heartbeat(p));
+	timeout_ms = MIN(timeout_ms, is_down ? RETRY_MS : ms_to_heartbeat(p));
 	poll(fds, ARRAY_CNT(fds), (int)MAX(timeout_ms, (int64_t)0));
-	if (fds[2].revents || ms_to_heartbeat(p) <= 0)
+	if (is_down || fds[2].revents || fds[3].revents || ms_to_heartbeat(p) <= 0)
 		pipe_input_read(p);
 }

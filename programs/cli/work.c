@@ -9,17 +9,23 @@
  * up a partition after each job, and commits the record if the job succeeds. Otherwise it closes
  * the stream. With max.deliveries the broker then retries the record, and without it `work` stops.
  *
- * A stream ends when its broker restarts. Its lease then gets a duration, so the main
- * thread renews it until the job has ended. With --renew, it renews the lease of every running job.
+ * A stream roams (programs/client/mount.h), so a lost connection ends neither its member nor its
+ * lease. The worker resumes it at once, even during a job, and repeats an unanswered
+ * acknowledgment.
+ *
+ * Before an upgrade from 0.4.0 is finalized, a stream ends when its broker restarts. Its lease then
+ * gets a duration, so the main thread renews it until the job has ended. With --renew, that thread
+ * renews the lease of every running job.
  */
 #include "daemon/config/commands.h"
 #include "programs/cli/child.h"
+#include "programs/cli/outage.h"
 #include "programs/cli/reach.h"
-#include "programs/cli/retry.h"
 #include "programs/cli/work_commit.h"
 #include "programs/cli/work_job.h"
 #include "programs/client/text.h"
 
+#include "lib/protocol/files.h"
 #include "lib/record/json.h"
 
 #include <errno.h>
@@ -58,12 +64,13 @@ struct worker {
 	pthread_t thread;
 	struct mount_file *stream, *ack;
 	uint64_t topic_instance; /* in a group, from before the stream was opened */
-	bool must_rejoin;	 /* a job of a group has failed */
+	bool must_rejoin;	 /* the stream is closed, but not because of `refusal` */
 	struct buf lines, arena, text;
 	struct refusal refusal;
 	struct retry retry;
+	struct outage outage;
 	char reason[REASON_LEN]; /* why the last job has failed */
-	pthread_mutex_t lock;	 /* guards `renewal` */
+	pthread_mutex_t lock;	 /* guards `renewal`, and the connection of `stream` */
 	struct buf renewal;	 /* the line for `ack`; empty unless a job is running */
 };
 
@@ -87,6 +94,52 @@ static void await(const struct work *all, int fd, int timeout_ms)
 	struct pollfd p[] = { { all->stop_fd, POLLIN, 0 }, { fd, POLLIN, 0 } };
 
 	poll(p, ARRAY_CNT(p), timeout_ms);
+}
+
+/* ---- Lost connections ---- */
+
+static bool must_resume(const struct worker *w)
+{
+	return mount_stream_roams(w->stream) && mount_file_has_ended(w->stream);
+}
+
+static bool resume(struct worker *w, struct refusal *r)
+{
+	bool good;
+
+	pthread_mutex_lock(&w->lock);
+	good = mount_stream_resume(w->stream, r);
+	pthread_mutex_unlock(&w->lock);
+	if (good)
+		w->outage = (struct outage){ 0 };
+	return good;
+}
+
+/* As work_keeper.keep. */
+static int keep_stream(void *worker)
+{
+	struct worker *w = worker;
+	struct refusal r = { 0 };
+
+	if (!must_resume(w) || resume(w, &r))
+		return mount_stream_end_fd(w->stream);
+	if (outage_is_cause(&r))
+		outage_note(&w->outage, &w->retry, "work", &w->work->mount, &r);
+	return -1;
+}
+
+/* Returns true after a pause if a request has failed in an outage that the stream can survive. A
+ * process that is stopping waits only for a short one. */
+static bool awaits_broker(struct worker *w)
+{
+	const struct mount *m = &w->work->mount;
+
+	if (!mount_stream_roams(w->stream) || !outage_is_cause(&w->refusal) ||
+	    (w->work->is_stopped && outage_has_lasted(&w->outage, m)))
+		return false;
+	outage_note(&w->outage, &w->retry, "work", m, &w->refusal);
+	poll(NULL, 0, RETRY_MS);
+	return true;
 }
 
 /* ---- One record ---- */
@@ -133,12 +186,13 @@ static void report(const struct work_job *job, const char *what, const char *det
 /* Returns whether the job has succeeded. A command that cannot start would fail every record. */
 static bool run(struct worker *w, const struct work_job *job)
 {
+	const struct work_keeper keeper = { keep_stream, w };
 	char *const *argv = w->work->options->argv;
 	char text[FAILURE_LEN] = "", errors[CHILD_ERRORS_LEN] = "";
 	int status;
 
 	w->work->running_cnt++;
-	status = work_job_run(job, argv, errors);
+	status = work_job_run(job, argv, mount_stream_roams(w->stream) ? &keeper : NULL, errors);
 	w->work->running_cnt--;
 	if (status < 0) {
 		snprintf(text, sizeof(text), "cannot run %.200s: %s", argv[0], strerror(-status));
@@ -178,29 +232,34 @@ static void renew(struct worker *w)
 	pthread_mutex_unlock(&w->lock);
 }
 
-/* Renews three times per lease. The queue's lease.ms can change while the workers run. */
-static void update_renew_interval(struct work *all)
+/* The queue's lease.ms can change while the workers run. Returns -1 if it is unknown. */
+static int read_lease_ms(const struct work *all)
 {
 	struct refusal r = { 0 };
 	struct buf config = { 0 };
+	int lease_ms = -1;
 
-	if (mount_read(&all->mount, &config, &r, "groups/%s/config", all->options->group)) {
-		int lease_ms = (int)word_uint(text_setting(&config, "lease.ms"));
-
-		all->renew_ms =
-			lease_ms ? MIN(MAX(lease_ms / 3, RENEW_MIN_MS), RENEW_MS) : RENEW_MS;
-	}
+	if (mount_read(&all->mount, &config, &r, "groups/%s/config", all->options->group))
+		lease_ms = (int)word_uint(text_setting(&config, "lease.ms"));
 	buf_fini(&config);
+	return lease_ms;
 }
 
-static bool acknowledge(struct worker *w, const char *verb, const struct work_job *job,
-			struct word lease, const char *reason)
+/* Renews three times per lease. */
+static void update_renew_interval(struct work *all)
+{
+	const int lease_ms = read_lease_ms(all);
+
+	if (lease_ms >= 0)
+		all->renew_ms =
+			lease_ms ? MIN(MAX(lease_ms / 3, RENEW_MIN_MS), RENEW_MS) : RENEW_MS;
+}
+
+/* Writes w->text to `ack`. */
+static bool write_ack(struct worker *w)
 {
 	ssize_t r;
 
-	put_ack(&w->text, verb, job, lease, reason);
-	if (buf_err(&w->text))
-		return refuse(&w->refusal, ENOMEM, "out of memory");
 	w->refusal = (struct refusal){ 0 };
 	r = mount_file_write(w->ack, w->text.data, w->text.len, MOUNT_POS_CURRENT, &w->refusal);
 	if (r != -ENOTCONN)
@@ -208,6 +267,34 @@ static bool acknowledge(struct worker *w, const char *verb, const struct work_jo
 	w->refusal = (struct refusal){ 0 };
 	return mount_write(&w->work->mount, &w->text, &w->refusal, "groups/%s/ack",
 			   w->work->options->group);
+}
+
+static bool acknowledge(struct worker *w, const char *verb, const struct work_job *job,
+			struct word lease, const char *reason)
+{
+	put_ack(&w->text, verb, job, lease, reason);
+	if (buf_err(&w->text))
+		return refuse(&w->refusal, ENOMEM, "out of memory");
+	for (bool is_repeated = false; !write_ack(w); is_repeated = true) {
+		/* Unlike `accept`, `release` fails once it has taken effect. */
+		if (is_repeated && w->refusal.err == ESTALE && strcmp(verb, "accept") != 0)
+			break;
+		if (!awaits_broker(w))
+			return false;
+		keep_stream(w);
+	}
+	w->outage = (struct outage){ 0 };
+	return true;
+}
+
+/* Names the cause of a lease that has ended during its job, if that is known. */
+static void explain_lost_lease(const struct worker *w, const struct work_job *job,
+			       bool was_disconnected)
+{
+	if (was_disconnected)
+		report(job, "the lease ended while the connection to the broker was lost", "");
+	else if (!w->work->options->renews && read_lease_ms(w->work) > 0)
+		report(job, "use --renew if jobs take longer than the queue's lease.ms", "");
 }
 
 /* Without max.deliveries, the broker would return the record at once, and forever. */
@@ -239,8 +326,13 @@ static bool process_in_group(struct worker *w, const struct work_job *job)
 		on_group_job_failed(w, job);
 		return false;
 	}
-	if (work_commit(&w->work->mount, job, w->topic_instance, &w->refusal))
-		return true;
+	do {
+		keep_stream(w);
+		if (work_commit(&w->work->mount, job, w->topic_instance, &w->refusal)) {
+			w->outage = (struct outage){ 0 };
+			return true;
+		}
+	} while (awaits_broker(w));
 	report(job, "not committed, so it may run again: ", w->refusal.detail);
 	return false;
 }
@@ -250,6 +342,7 @@ static bool process(struct worker *w, struct word line)
 {
 	const struct work_options *o = w->work->options;
 	struct work_job job = { .group = o->group, .topic = o->topic };
+	const unsigned loss_cnt = mount_stream_loss_cnt(w->stream);
 	struct word lease = { 0 };
 	const char *verb;
 
@@ -267,8 +360,10 @@ static bool process(struct worker *w, struct word line)
 	if (acknowledge(w, verb, &job, lease, w->reason))
 		return true;
 	report(&job, "not acknowledged, so it may run again: ", w->refusal.detail);
-	if (w->refusal.err == ESTALE && !o->renews && !mount_file_has_ended(w->stream))
-		report(&job, "use --renew if jobs take longer than the queue's lease.ms", "");
+	if (w->refusal.err == ESTALE)
+		explain_lost_lease(w, &job,
+				   mount_file_has_ended(w->stream) ||
+					   mount_stream_loss_cnt(w->stream) != loss_cnt);
 	return w->refusal.err == ESTALE;
 }
 
@@ -278,6 +373,7 @@ static bool open_files(struct worker *w)
 {
 	const struct work_options *o = w->work->options;
 	const struct mount *m = &w->work->mount;
+	char path[FILES_PATH_LEN];
 
 	if (w->work->is_queue) {
 		w->ack = mount_file_open(m, O_WRONLY, &w->refusal, "groups/%s/ack", o->group);
@@ -289,10 +385,27 @@ static bool open_files(struct worker *w)
 			w->refusal.err = ESTALE;
 		return false;
 	}
-	w->stream = mount_file_open(m, O_RDONLY | O_NONBLOCK, &w->refusal,
-				    "groups/%s/topics/%s@commit=manual%s.json", o->group, o->topic,
-				    o->is_once ? ",until=end" : "");
+	snprintf(path, sizeof(path), "groups/%s/topics/%s@commit=manual%s.json", o->group, o->topic,
+		 o->is_once ? ",until=end" : "");
+	/* A local worker cannot move to another broker, so its partitions should not wait for it.
+	 */
+	w->stream = m->bridge || w->work->is_queue
+			    ? mount_stream_open(m, path, &w->refusal)
+			    : mount_file_open(m, O_RDONLY | O_NONBLOCK, &w->refusal, "%s", path);
 	return w->stream;
+}
+
+/* Returns false if the stream must be closed. */
+static bool reconnect(struct worker *w)
+{
+	while (!resume(w, &w->refusal)) {
+		if (!w->work->is_stopped && awaits_broker(w))
+			continue;
+		/* A new open finds out whether the error lasts. */
+		w->must_rejoin = true;
+		return false;
+	}
+	return true;
 }
 
 /* Runs jobs until the workers must stop, or this one has caught up with --once. Returns false after
@@ -309,6 +422,11 @@ static bool serve(struct worker *w)
 
 		if (len == -EAGAIN || len == -EINTR) {
 			await(w->work, mount_file_poll_fd(w->stream), -1);
+			continue;
+		}
+		if ((len == -ENOTCONN || len == -ECONNABORTED) && must_resume(w)) {
+			if (!reconnect(w))
+				return false;
 			continue;
 		}
 		/* A waiting read also returns 0 when the broker stops. */
@@ -419,8 +537,10 @@ static void *watch_signals(void *arg)
 	stop(all);
 	do {
 		number = sigtimedwait(&all->signals, NULL, &(struct timespec){ 0, STOP_TICK_NS });
-		if (number > 0)
+		if (number > 0) {
+			mount_end_session(&all->mount);
 			_exit(128 + number);
+		}
 	} while (!all->mount.bridge || bridge_probe_ms(all->mount.bridge) < STOP_SILENCE_MS ||
 		 all->running_cnt);
 	if (all->unacknowledged_cnt)

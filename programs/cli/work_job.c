@@ -4,7 +4,9 @@
 #include "programs/cli/child.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -12,6 +14,10 @@
 /* The kernel limits one variable to 128 KiB. */
 #define KEY_MAX (64 * KIB)
 #define VARIABLE_CNT 7U
+/* How often a keeper is called while it has no connection. */
+#define KEEP_MS 200
+/* How often the command is checked if a sandbox forbids pidfd_open(). */
+#define CHECK_MS 5
 
 /* Appends the job's variables, each with a NUL. */
 static void put_variables(const struct work_job *job, struct buf *out)
@@ -51,14 +57,35 @@ static char **new_environment(const struct buf *variables)
 	return v;
 }
 
-int work_job_run(const struct work_job *job, char *const *argv, char ret_errors[CHILD_ERRORS_LEN])
+/* Returns the child's wait status, or a negative errno. */
+static int await_exit(pid_t child, const struct work_keeper *keeper)
+{
+	const int exit_fd = keeper ? (int)syscall(SYS_pidfd_open, child, 0) : -1;
+	int status = 0;
+	pid_t ended;
+
+	while (!(ended = waitpid(child, &status, keeper ? WNOHANG : 0)) && keeper) {
+		const int fd = keeper->keep(keeper->ctx);
+		struct pollfd fds[] = { { exit_fd, POLLIN, 0 }, { fd, POLLRDHUP, 0 } };
+
+		poll(fds, ARRAY_CNT(fds), fd < 0 ? KEEP_MS : exit_fd < 0 ? CHECK_MS : -1);
+	}
+	if (ended < 0)
+		status = -errno;
+	if (exit_fd >= 0)
+		close(exit_fd);
+	return status;
+}
+
+int work_job_run(const struct work_job *job, char *const *argv, const struct work_keeper *keeper,
+		 char ret_errors[CHILD_ERRORS_LEN])
 {
 	const struct record *r = &job->record;
 	struct word value = { (const char *)r->value,
 			      r->value_len == RECORD_NULL ? 0 : r->value_len };
 	struct buf variables = { 0 };
 	struct child_errors *errors = NULL;
-	int status = 0, error_fd = child_errors_begin(&errors);
+	int status, error_fd = child_errors_begin(&errors);
 	pid_t child;
 	int input;
 	char **env;
@@ -73,10 +100,7 @@ int work_job_run(const struct work_job *job, char *const *argv, char ret_errors[
 		close(input);
 	free(env);
 	buf_fini(&variables);
-	if (child < 0)
-		status = child;
-	else if (waitpid(child, &status, 0) < 0)
-		status = -errno;
+	status = child < 0 ? child : await_exit(child, keeper);
 	child_errors_end(errors, ret_errors);
 	return status;
 }

@@ -13,8 +13,17 @@ struct work_job {
 	uint64_t deliveries; /* 0: unknown */
 };
 
+/* Keeps a connection alive while the command runs. */
+struct work_keeper {
+	/* Reconnects if necessary. Returns a descriptor whose end requires the next call, or -1 to
+	 * be called again soon. */
+	int (*keep)(void *ctx);
+	void *ctx;
+};
+
 /* Returns the command's wait status, or a negative errno if it could not be started. In the
- * first case, ret_errors has the end of its standard error. */
-int work_job_run(const struct work_job *job, char *const *argv, char ret_errors[CHILD_ERRORS_LEN]);
+ * first case, ret_errors has the end of its standard error. keeper may be NULL. */
+int work_job_run(const struct work_job *job, char *const *argv, const struct work_keeper *keeper,
+		 char ret_errors[CHILD_ERRORS_LEN]);
 
 #endif

@@ -389,6 +389,10 @@ static struct mount_file *open_file(const struct mount *m, struct files_request 
 	}
 	*c.file = (struct mount_file){ .mount = m, .fd = -1 };
 	c.path = memcpy(c.file->path, name, strlen(name) + 1);
+	/* Without a key, the file does not roam. */
+	if (q.op == FILES_OPEN && q.size == FILES_ROAMING &&
+	    getrandom(&c.file->roaming.id.key, sizeof(uint64_t), 0) != sizeof(uint64_t))
+		c.file->roaming.id.key = 0;
 	if (!try_call(&c, r)) {
 		/* A query can have opened the file before `out` ran out of memory. */
 		mount_file_close(c.file);
@@ -442,12 +446,17 @@ static int64_t call_file(struct mount_file *f, struct files_request q, struct bu
 bool mount_file_finish(struct mount_file *f, struct refusal *r)
 {
 	const struct files_request q = { .op = FILES_CLOSE };
-	const bool good = f->fd >= 0 && call_file(f, q, NULL, r) >= 0;
+	bool good = f->fd >= 0 && call_file(f, q, NULL, r) >= 0;
 
+	/* Otherwise the member would be held until its timeout. */
+	if (!good && mount_stream_roams(f))
+		good = mount_stream_resume(f, &(struct refusal){ 0 }) &&
+		       call_file(f, q, NULL, r) >= 0;
 	if (f->fd < 0 && r)
 		refuse(r, EHOSTUNREACH, "the broker has stopped, so the outcome is unknown");
 	shares_give_back(f->mount->files, f->uid, f->uid != 0);
 	buf_fini(&f->state);
+	buf_fini(&f->roaming.state);
 	free(f);
 	return good;
 }
@@ -463,8 +472,21 @@ ssize_t mount_file_read(struct mount_file *f, struct buf *out, size_t max, struc
 	struct files_request q = { .op = FILES_READ,
 				   .pos = FILES_POS_CURRENT,
 				   .size = (uint32_t)MIN(max, (size_t)FILES_DATA_MAX) };
+	ssize_t len;
 
-	return call_file(f, q, out, r);
+	if (f->is_cut) {
+		f->is_cut = false;
+		refuse(r, ESTALE,
+		       "the connection to the broker was lost in the middle of a record, which "
+		       "will be delivered again");
+		return -ESTALE;
+	}
+	len = call_file(f, q, out, r);
+	if (len > 0) {
+		f->progress.pos += (uint64_t)len;
+		f->progress.is_torn = out->data[out->len - 1] != '\n';
+	}
+	return len;
 }
 
 ssize_t mount_file_write(struct mount_file *f, const void *data, size_t len, uint64_t pos,
@@ -507,6 +529,45 @@ int mount_file_poll_fd(struct mount_file *f)
 bool mount_file_has_ended(const struct mount_file *f)
 {
 	return f->fd < 0 || poll(&(struct pollfd){ .fd = f->fd, .events = POLLRDHUP }, 1, 0) > 0;
+}
+
+static const struct files_request open_stream = { .op = FILES_OPEN,
+						  .flags = O_RDONLY | O_NONBLOCK,
+						  .size = FILES_ROAMING };
+
+struct mount_file *mount_stream_open(const struct mount *m, const char *path, struct refusal *r)
+{
+	return open_file(m, open_stream, path, NULL, r);
+}
+
+bool mount_stream_roams(const struct mount_file *f)
+{
+	return f && f->roaming.is_held;
+}
+
+bool mount_stream_resume(struct mount_file *f, struct refusal *r)
+{
+	struct mount_call c = { .mount = f->mount, .file = f, .path = f->path, .q = open_stream };
+
+	PRE(mount_stream_roams(f));
+	if (!try_call(&c, r))
+		return false;
+	if (c.mode & FILES_HAS_CONTINUED)
+		return true;
+	f->loss_cnt++;
+	f->is_cut |= f->progress.is_torn;
+	f->progress.is_torn = false;
+	return true;
+}
+
+unsigned mount_stream_loss_cnt(const struct mount_file *f)
+{
+	return f->loss_cnt;
+}
+
+int mount_stream_end_fd(const struct mount_file *f)
+{
+	return mount_stream_roams(f) ? f->fd : -1;
 }
 
 static const struct files_request open_join = { .op = FILES_OPEN,

@@ -154,6 +154,29 @@ int mount_file_poll_fd(struct mount_file *f);
 /* Whether the file's connection has ended. Any thread may call this. */
 bool mount_file_has_ended(const struct mount_file *f);
 
+/*
+ * ---- Roaming streams (lib/protocol/roaming.h) ----
+ *
+ * The member of such a stream outlives its connection and its broker. Once mount_file_has_ended(),
+ * the caller has the group's session.timeout.ms to resume it.
+ */
+
+/* Opens a group's stream of lines or JSON, without blocking reads. It is used like any file. */
+struct mount_file *mount_stream_open(const struct mount *m, const char *path, struct refusal *r);
+/* False if the broker is too old. The stream then ends with its connection. */
+bool mount_stream_roams(const struct mount_file *f);
+/* Opens the stream on a new connection, and can be repeated after a failure. If the member was no
+ * longer held, the stream joins again. The next read then fails with ESTALE if the last one has
+ * ended inside a record. */
+bool mount_stream_resume(struct mount_file *f, struct refusal *r);
+/* How often it could not continue where it was. */
+unsigned mount_stream_loss_cnt(const struct mount_file *f);
+/* Returns a descriptor to poll for POLLRDHUP, or -1 unless the stream roams and has one. */
+int mount_stream_end_fd(const struct mount_file *f);
+/* Call from any thread before the process exits without closing its streams. Their members are then
+ * released at once. It waits only briefly for a gateway. */
+void mount_end_session(const struct mount *m);
+
 /* Opens a group's `join` without blocking reads. Its member survives a restart of the broker if the
  * caller saves it after each assignment, and resumes it within a few seconds once it has ended. */
 struct mount_file *mount_join_open(const struct mount *m, const char *group, struct refusal *r);

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_CLIENT_MOUNT_IMPL_H
 #define TOPICFS_CLIENT_MOUNT_IMPL_H
 
-#include "lib/protocol/files.h"
+#include "lib/protocol/roaming.h"
 #include "programs/client/mount.h"
 
 struct mount_file {
@@ -17,6 +17,11 @@ struct mount_file {
 	bool has_writer;	 /* see mount_file_write_as() */
 	uint32_t writer;
 	struct buf state; /* see mount_join_save() */
+	/* Of mount_stream_open(). */
+	struct roaming roaming;
+	struct roaming_progress progress;
+	unsigned loss_cnt;
+	bool is_cut; /* the rest of the last record is lost, which the next read reports */
 	char path[];
 };
 

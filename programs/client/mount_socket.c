@@ -24,6 +24,8 @@
 /* How often, and at what interval, a tunnel is opened while the broker process is ending. */
 #define TUNNEL_TRIES_MAX 1000U
 #define TUNNEL_RETRY_MS 10
+/* How long a process that exits waits for each frame from its gateway. */
+#define LAST_FRAME_MS 500
 
 /* ---- Frames ---- */
 
@@ -198,7 +200,7 @@ static int get_connection(struct mount_call *c, struct mount_file *f)
 	int fd;
 
 	/* A file that is resumed replaces its connection, and keeps its user. */
-	if (f->state.len)
+	if (f->state.len || f->roaming.is_held)
 		disconnect(f);
 	else
 		f->user = user_named();
@@ -262,6 +264,8 @@ static int exchange(struct mount_call *c, struct mount_file *f, struct files_req
 		r = a.err;
 		c->value = q.op == FILES_READ ? a.data.len : a.value;
 		c->mode = a.mode;
+		if (f->roaming.id.key)
+			roaming_on_response(&f->roaming, q.op, &a);
 		if (r)
 			set_message(c, a.message);
 		if (c->out)
@@ -338,6 +342,7 @@ static int try_path(struct mount_call *c, struct mount_file *f)
 {
 	bool is_long = c->q.data.len > FILES_DATA_MAX;
 	struct files_request q = c->q;
+	struct buf opening = { 0 };
 	int r;
 
 	/* The broker does not know of a read-only bind mount. */
@@ -348,7 +353,10 @@ static int try_path(struct mount_call *c, struct mount_file *f)
 		q.op = FILES_OPEN;
 		q.data.len = 0;
 	}
-	r = exchange(c, f, q);
+	if (f->roaming.id.key)
+		roaming_put_open(&f->roaming, &f->progress, &q, &opening);
+	r = buf_err(&opening) ?: exchange(c, f, q);
+	buf_fini(&opening);
 	if (!r && (is_long || (q.op == FILES_GET && c->value)))
 		r = finish_long(c, f);
 	return r;
@@ -405,4 +413,23 @@ int mount_socket_call(struct mount_call *c)
 	if (c->q.op == FILES_CLOSE)
 		release(c->file);
 	return r;
+}
+
+void mount_end_session(const struct mount *m)
+{
+	const struct files_request q = { .op = FILES_ACCESS, .flags = FILES_LAST_REQUEST };
+	const struct mount_file f = { .mount = m,
+				      .fd = m->bridge ? m->open_channel(m->bridge) : -1 };
+	struct pollfd input = { .fd = f.fd, .events = POLLIN };
+	struct buf frame = { 0 };
+	int r;
+
+	if (f.fd < 0)
+		return;
+	r = send_request(&f, q, &frame);
+	/* The welcome precedes the response. */
+	for (int i = 0; !r && i < 2 && poll(&input, 1, LAST_FRAME_MS) > 0; i++)
+		r = receive_frame(f.fd, &frame);
+	buf_fini(&frame);
+	close(f.fd);
 }

@@ -36,6 +36,8 @@
 #define PROGRESS_MS 1000
 /* How long the channels of a stopping broker have to pass on its last responses. */
 #define LINGER_MS 2000
+/* How long a stopping gateway waits for the requests that the broker has started. */
+#define DRAIN_MS 5000
 
 enum { POLL_TRANSPORT, POLL_WAKE, POLL_CHANNELS };
 
@@ -535,6 +537,23 @@ int mux_step(struct mux *m, int timeout_ms)
 	if (m->end_due_ms && (m->now_ms >= m->end_due_ms || (!m->channel_cnt && !m->out.len)))
 		return -ENOTCONN;
 	return 0;
+}
+
+void mux_drain(struct mux *m)
+{
+	m->o.wake_fd = -1;
+	m->end_due_ms = m->now_ms + DRAIN_MS;
+	/* The broker discards an incomplete request, and its SOCKET_GOODBYE covers all dropped
+	 * ones. */
+	for (size_t i = 0; i < m->channel_cnt; i++) {
+		struct channel *c = &m->channels[i];
+
+		/* That client has left, which the broker must not take for a restart. */
+		if (c->fd < 0 || c->is_closing)
+			continue;
+		c->is_broken = true;
+		shutdown(c->fd, SHUT_WR);
+	}
 }
 
 bool mux_was_woken(const struct mux *m)

@@ -72,6 +72,10 @@ void mux_free(struct mux *m);
 MUST_CHECK int mux_step(struct mux *m, int timeout_ms);
 /* After a step: whether wake_fd was readable. */
 bool mux_was_woken(const struct mux *m);
+/* For a gateway that stops: asks the broker to finish the requests that it has started, and to end
+ * each channel. A later step fails with -ENOTCONN when the last responses are sent, or after a few
+ * seconds. wake_fd is no longer polled. */
+void mux_drain(struct mux *m);
 /* Tells the peer that the connection ends for this negative errno, unless the transport is full.
  * It may follow a failed step, and only mux_free() may follow it. */
 void mux_send_close(struct mux *m, int err);

@@ -128,8 +128,7 @@ bool settings_parse_change(struct request *q, struct buf *config);
 
 /* files.c */
 bool call_files(struct request *q, struct answer *a);
-/* At shutdown, lets the WebSockets end properly before libmicrohttpd shuts their sockets down. */
-void thin_clients_await_end(void);
+bool thin_clients_are_connected(void);
 
 /* cluster.c */
 bool call_cluster(struct request *q, struct answer *a);

@@ -78,3 +78,15 @@ void conns_tick(struct conns *cs)
 	}
 	pthread_mutex_unlock(&cs->lock);
 }
+
+bool conns_stop_reading(struct conns *cs)
+{
+	bool has_any;
+
+	pthread_mutex_lock(&cs->lock);
+	has_any = !list_is_empty(&cs->all);
+	LIST_FOREACH(pos, &cs->all)
+		shutdown(LIST_ENTRY(pos, struct conn, link)->fd, SHUT_RD);
+	pthread_mutex_unlock(&cs->lock);
+	return has_any;
+}

@@ -47,5 +47,8 @@ void conns_remove(struct conns *cs, struct conn *c);
 void conn_touch(struct conn *c, bool is_busy);
 /* Shuts down the connections that have been idle for too long. */
 void conns_tick(struct conns *cs);
+/* For a gateway that stops: makes each connection end after the requests that have arrived. Returns
+ * false if there is no connection. */
+bool conns_stop_reading(struct conns *cs);
 
 #endif

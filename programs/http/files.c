@@ -25,8 +25,8 @@
 
 /* The longest time between two checks of the broker. */
 #define CHECK_MS 5000
-/* How long a shutdown waits for the close frames. */
-#define STOP_MS 3000
+/* How long a connection waits for the client's end after a drain. */
+#define LINGER_MS 500
 
 /* The WebSockets of this process. */
 static atomic_uint client_cnt;
@@ -165,7 +165,7 @@ static int relay(struct thin_client *t, struct mux *m)
 		int64_t now_ms = clock_read_ms(CLOCK_MONOTONIC);
 
 		if (mux_was_woken(m))
-			return -ESHUTDOWN;
+			mux_drain(m);
 		if (now_ms - checked_ms < check_ms)
 			continue;
 		checked_ms = now_ms;
@@ -217,6 +217,19 @@ static void report_end(const struct request *q, const char *why)
 			q->conn->peer, user, why);
 }
 
+/* Closing a socket that has unread input resets it, which could destroy the last responses. */
+static void linger(int fd)
+{
+	const int64_t end_ms = clock_read_ms(CLOCK_MONOTONIC) + LINGER_MS;
+	char discarded[4096];
+	int64_t left_ms;
+
+	while ((left_ms = end_ms - clock_read_ms(CLOCK_MONOTONIC)) > 0 &&
+	       poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, (int)left_ms) > 0 &&
+	       recv(fd, discarded, sizeof(discarded), MSG_DONTWAIT) > 0)
+		continue;
+}
+
 static void serve(struct thin_client *t, struct mux *m)
 {
 	const struct request *q = t->q;
@@ -226,6 +239,8 @@ static void serve(struct thin_client *t, struct mux *m)
 	budget_limit_socket(q->http->budget, t->link.fd);
 	r = relay(t, m);
 	mux_send_close(m, r);
+	if (r == -ENOTCONN)
+		linger(t->link.fd);
 	why = describe_end(q, r);
 	if (why)
 		report_end(q, why);
@@ -256,6 +271,8 @@ bool call_files(struct request *q, struct answer *a)
 
 	if (!guard_thin_client(q) || !upgrade_check(q, THIN_PROTOCOL))
 		return false;
+	if (poll(&(struct pollfd){ .fd = q->http->quit_fd, .events = POLLIN }, 1, 0) > 0)
+		return refuse_http(&q->refusal, 503, "the gateway is stopping");
 	if (getrandom(&t.id, sizeof(t.id), 0) != sizeof(t.id))
 		return refuse_http(&q->refusal, 503, "cannot generate a client ID");
 	if (!check_broker(&t))
@@ -273,9 +290,7 @@ bool call_files(struct request *q, struct answer *a)
 	return true;
 }
 
-void thin_clients_await_end(void)
+bool thin_clients_are_connected(void)
 {
-	for (int64_t end_ms = clock_read_ms(CLOCK_MONOTONIC) + STOP_MS;
-	     client_cnt && clock_read_ms(CLOCK_MONOTONIC) < end_ms;)
-		poll(NULL, 0, 5);
+	return client_cnt;
 }

@@ -64,6 +64,9 @@ static_assert(HTTP_POOL_BYTES >= 2 * HTTP_HEADER_MAX,
 /* The default timeout of a group member. */
 #define HTTP_WAIT_DEFAULT_MS 30000U
 
+/* How long a gateway that stops waits for the requests that it has started. */
+#define HTTP_STOP_MS 6000
+
 /* A silent thin client is disconnected after the default session timeout of a group. It is pinged
  * after a third of that time, which is well within the 60 s that proxies usually allow. */
 #define HTTP_THIN_SILENCE_MS 45000U

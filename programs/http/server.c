@@ -1,5 +1,6 @@
 #include "programs/http/server.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/hex.h"
 #include "lib/base/log.h"
 #include "lib/base/word_parse.h"
@@ -20,11 +21,15 @@
 
 #include <errno.h>
 #include <microhttpd.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+/* How often a gateway that stops checks whether its connections have ended. */
+#define STOP_CHECK_MS 5
 
 struct server {
 	struct http *http; /* borrowed */
@@ -597,7 +602,8 @@ static void on_log(void *cls, const char *fmt, va_list ap)
 static struct MHD_Daemon *start_daemon(struct server *s, const struct program_options *o, int fd)
 {
 	unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION |
-			 MHD_USE_POLL | MHD_USE_ERROR_LOG | (o->tls_cert ? MHD_USE_TLS : 0) |
+			 MHD_USE_POLL | MHD_USE_ITC | MHD_USE_ERROR_LOG |
+			 (o->tls_cert ? MHD_USE_TLS : 0) |
 			 (o->address.any.sa_family == AF_INET6 ? MHD_USE_IPv6 : 0);
 	struct MHD_OptionItem tls[] = {
 		{ MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, (void *)certificate_retrieve },
@@ -660,11 +666,30 @@ void server_tick(struct server *s)
 	conns_tick(&s->conns);
 }
 
+/* Stopping the library would cut off the responses to the requests that have started. */
+static void finish_requests(struct server *s)
+{
+	const int64_t end_ms = clock_read_ms(CLOCK_MONOTONIC) + HTTP_STOP_MS;
+
+	/* A thin client's connection ends by itself, and is read until then. */
+	while ((thin_clients_are_connected() || conns_stop_reading(&s->conns)) &&
+	       clock_read_ms(CLOCK_MONOTONIC) < end_ms)
+		poll(NULL, 0, STOP_CHECK_MS);
+}
+
 void server_stop(struct server *s)
 {
-	thin_clients_await_end();
+	const int listener = s->daemon ? MHD_quiesce_daemon(s->daemon) : -1;
+
+	/* New clients are refused at once. The library may use the descriptor until it stops. */
+	if (listener >= 0) {
+		shutdown(listener, SHUT_RDWR);
+		finish_requests(s);
+	}
 	if (s->daemon)
 		MHD_stop_daemon(s->daemon);
+	if (listener >= 0)
+		close(listener);
 	lanes_fini(&s->lanes);
 	admission_free(s->admission);
 	free(s);

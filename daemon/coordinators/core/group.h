@@ -99,6 +99,8 @@ struct group_mount {
 	uint64_t token; /* differs for each join; 0: the member has no such file */
 	uint32_t node;	/* the broker or client-only mount that has the file open */
 	bool is_socket; /* a client of that node's socket reopens the file after a restart */
+	/* If the key is not 0, the file roams (lib/protocol/roaming.h), and its node can change. */
+	uint64_t key, turn;
 };
 
 /* Who wants to join, and with what. Everything is borrowed. */
@@ -233,6 +235,8 @@ void group_grant(struct group *g, uint32_t slot, const uint8_t topic_id[16], uin
 void group_await(struct group *g, int64_t now_ms, uint32_t slot, uint64_t ticket);
 /* After group_return(): the member's file has seen this stamp and the line of this generation. */
 void group_on_resumed(struct group *g, uint32_t slot, uint64_t stamp, uint64_t generation);
+/* After group_return(): a roaming file has been opened on this node, in this turn. */
+void group_on_roamed(struct group *g, uint32_t slot, uint32_t node, uint64_t turn);
 /* Like group_raise(), but the generation stays until the assignment changes. */
 void group_raise_next(struct group *g, uint64_t beyond);
 /* New members get IDs "m-N" with an N above `beyond`. */

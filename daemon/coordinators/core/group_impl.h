@@ -85,6 +85,8 @@ struct group_member {
 		max_poll_interval_ms; /* -1: the group's */
 	enum group_liveness liveness;
 	int64_t since_ms; /* of the last sign of life */
+	int64_t busy_ms;  /* of an awaited member that roams and was GROUP_BUSY: since when; else 0
+			   */
 	uint64_t line_gen, line_dealt_gen;
 	struct group_mount mount;
 	uint64_t stamp, ticket; /* see struct group_member_view */

@@ -387,7 +387,10 @@ int group_return(struct group *g, int64_t now_ms, const char *id, void *owner, u
 		return -ENOENT;
 	m->owner = owner;
 	m->ticket = 0;
-	group_set_liveness(g, now_ms, m, GROUP_BUSY);
+	/* Reconnecting is no progress. Otherwise a stuck member could keep its partitions forever.
+	 */
+	group_set_liveness(g, m->busy_ms ?: now_ms, m, GROUP_BUSY);
+	m->busy_ms = 0;
 	*ret_slot = m->slot;
 	return 0;
 }
@@ -401,6 +404,8 @@ void group_await(struct group *g, int64_t now_ms, uint32_t slot, uint64_t ticket
 	m->event = GROUP_EVENT_NONE;
 	m->owner = NULL;
 	m->ticket = ticket;
+	if (m->mount.key && m->liveness == GROUP_BUSY)
+		m->busy_ms = m->since_ms;
 	/* The last response may be lost, so only the file knows what was delivered. */
 	LIST_FOREACH(pos, &m->parts)
 		group_part_forget(g, LIST_ENTRY(pos, struct group_part, node));
@@ -417,6 +422,16 @@ void group_on_resumed(struct group *g, uint32_t slot, uint64_t stamp, uint64_t g
 	/* A crash has lost that generation. The member needs a higher one. */
 	g->is_moved |= generation > g->written_generation;
 	g->is_due = true;
+}
+
+void group_on_roamed(struct group *g, uint32_t slot, uint32_t node, uint64_t turn)
+{
+	struct group_member *m = group_slot(g, slot);
+
+	PRE(m && m->owner && m->mount.key && turn >= m->mount.turn);
+	g->is_changed |= node != m->mount.node || turn != m->mount.turn;
+	m->mount.node = node;
+	m->mount.turn = turn;
 }
 
 int group_resubscribe(struct group *g, int64_t now_ms, uint32_t slot, const struct group_join *j,

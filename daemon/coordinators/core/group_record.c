@@ -8,6 +8,8 @@
 /* Of records that have something of a Kafka client's. Older brokers cannot read them. */
 #define KAFKA_VERSION 2
 #define QUEUE_VERSION 3
+/* In the place of group_mount.is_socket: the key and the turn follow. */
+#define MOUNT_ROAMS 2U
 #define NO_STRATEGY 0xff
 
 enum offset_flag { OFFSET_NEGATIVE = 1, OFFSET_PAST_END = 2, OFFSET_ORDERED = 4 };
@@ -280,8 +282,12 @@ static void put_member(const struct group_member *m, struct buf *out)
 	if (m->mount.token) {
 		buf_put_le64(out, m->mount.token);
 		buf_put_le32(out, m->mount.node);
-		buf_put_u8(out, m->mount.is_socket);
+		buf_put_u8(out, m->mount.key ? MOUNT_ROAMS : m->mount.is_socket);
 		buf_put_le64(out, m->stamp);
+	}
+	if (m->mount.key) {
+		buf_put_le64(out, m->mount.key);
+		buf_put_le64(out, m->mount.turn);
 	}
 	at = out->len;
 	buf_put_le32(out, 0);
@@ -429,14 +435,18 @@ static int load_sub(struct loader *l, bool by_pattern, struct group_join *j)
 
 static int load_mount(struct loader *l, struct group_mount *ret)
 {
-	uint8_t is_socket;
+	uint8_t kind;
 
 	ret->token = cur_get_le64(&l->c);
 	ret->node = cur_get_le32(&l->c);
-	is_socket = cur_get_u8(&l->c);
-	ret->is_socket = is_socket;
+	kind = cur_get_u8(&l->c);
+	ret->is_socket = kind;
 	l->stamp = cur_get_le64(&l->c);
-	return l->c.err || !ret->token || is_socket > 1 ? -EBADMSG : 0;
+	if (kind == MOUNT_ROAMS) {
+		ret->key = cur_get_le64(&l->c);
+		ret->turn = cur_get_le64(&l->c);
+	}
+	return l->c.err || !ret->token || (kind > 1 && !ret->key) ? -EBADMSG : 0;
 }
 
 static int load_head(struct loader *l, struct group_join *j, struct member_texts *t)

@@ -494,6 +494,8 @@ void queue_renew(struct queue_entry *e, int64_t duration_ms, int64_t mono_ms)
 	if (mono_ms < INT64_MAX)
 		e->renewed_ms = mono_ms;
 	e->expiry_ms = e->lease.duration_ms ? clock_add(mono_ms, e->lease.duration_ms) : INT64_MAX;
+	if (e->holder->end_ms)
+		e->expiry_ms = MIN(e->expiry_ms, e->holder->end_ms);
 	e->queue->expiry_ms = MIN(e->queue->expiry_ms, e->expiry_ms);
 }
 
@@ -517,6 +519,25 @@ void queue_holder_move(struct queue_holder *from, struct queue_holder *to)
 	list_put_all(&to->leases, &from->leases);
 	to->cnt += from->cnt;
 	from->cnt = 0;
+}
+
+static void set_holder(struct queue_entry *e, struct queue_holder *h)
+{
+	e->holder->cnt--;
+	list_remove(&e->of_holder);
+	list_put(&h->leases, &e->of_holder);
+	e->holder = h;
+	h->cnt++;
+}
+
+void queue_hand_over(struct queue_entry *e, struct queue_holder *to,
+		     const struct queue_lease *lease)
+{
+	set_holder(e, to);
+	e->lease.mark = lease->mark;
+	e->lease.pid = lease->pid;
+	e->lease.node = lease->node;
+	queue_renew(e, -1, e->renewed_ms);
 }
 
 struct queue_entry *queue_next_stored(const struct queue *q, int64_t off)
@@ -563,11 +584,7 @@ bool queue_reclaim(struct queue *q, struct queue_holder *h, const struct queue_c
 	struct queue_entry *e = queue_find(q, claim->item.off);
 
 	if (e && e->holder && e->lease.token == claim->lease.token) {
-		e->holder->cnt--;
-		list_remove(&e->of_holder);
-		list_put(&h->leases, &e->of_holder);
-		e->holder = h;
-		h->cnt++;
+		set_holder(e, h);
 		return true;
 	}
 	if (!may_restore || queue_is_done(q, claim->item.off) || (e && refutes(e, claim)))

@@ -60,6 +60,7 @@ struct queue_holder {
 	uint32_t cnt;
 	void *owner;	  /* for the caller */
 	const char *name; /* borrowed; if set, the leases are stored under this name */
+	int64_t end_ms;	  /* monotonic; if not 0, no lease lasts longer */
 };
 
 /* The stored format uses these values. */
@@ -231,6 +232,10 @@ bool queue_can_accept_late(const struct queue_entry *e, uint64_t token);
 void queue_accept_late(struct queue_entry *e);
 /* Moves all leases to another holder. */
 void queue_holder_move(struct queue_holder *from, struct queue_holder *to);
+/* Moves one lease to another holder, which supplies its mark, pid and node. It keeps its expiry,
+ * unless that was the end_ms of its previous holder. */
+void queue_hand_over(struct queue_entry *e, struct queue_holder *to,
+		     const struct queue_lease *lease);
 
 /* The state of a lease that its holder keeps, to reclaim it from the next coordinator. */
 struct queue_claim {

@@ -576,9 +576,10 @@ struct be_member *coord_own_member(struct coord_group *g, int32_t tgid,
 
 /* coordinator_resume.c */
 /* Sets j->mount for a new member, and removes an awaited member whose ID it asks for. */
-void coord_prepare_join(struct coordinator *c, const struct be_member *m, struct group_join *j);
+MUST_CHECK int coord_prepare_join(struct coordinator *c, const struct be_member *m,
+				  struct group_join *j, struct be_why *why);
 /* After a load: awaits the members whose files may still be open. Returns whether there are any. */
-bool coord_await_members(struct coordinator *c, struct coord_group *g);
+bool coord_await_members(struct coordinator *c, struct coord_group *g, bool is_clean);
 /* Sends a roll call for the group's shard, unless `sent` has it. Returns whether the node is alive.
  */
 bool coord_call_mount(struct coordinator *c, const struct coord_group *g, uint32_t node,

@@ -429,7 +429,7 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 		if (r)
 			break;
 		skip_lost_ids(g, coord_home_of(t, g));
-		awaits = coord_await_members(c, g);
+		awaits = coord_await_members(c, g, clean);
 		if (!c->host->has_kept_files)
 			coord_drop_absent(c, g);
 		r = drop_orphans(c, g);

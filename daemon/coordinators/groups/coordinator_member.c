@@ -35,6 +35,9 @@ int coord_member_new(struct coord_group *g, const struct be_caller *caller, void
 	m->slot = GROUP_NONE;
 	m->caller = *caller;
 	m->opened_tgid = m->last_tgid = caller->tgid;
+	/* The processes of a forwarding mount share a base. */
+	if (caller->reader)
+		m->last_tgid += caller->reader - caller->tgid % SESSION_FOREIGN;
 	if (session_groups(caller->pid, &m->gids, &m->gid_cnt)) {
 		free(m);
 		return -ENOMEM;
@@ -67,7 +70,9 @@ static int join(struct coordinator *c, struct be_member *m, struct group_join *j
 	/* A member that has been in the group before is not turned away. */
 	if (is_new && coord_check_growth(c, m->g, sizeof(*m), why))
 		return -ENOMEM;
-	coord_prepare_join(c, m, j);
+	r = coord_prepare_join(c, m, j, why);
+	if (r)
+		return r;
 	if (m->slot == GROUP_NONE)
 		r = group_join(m->g->core, host_round_ms(c->host), j, &slot, sentence);
 	else

@@ -5,6 +5,9 @@
  * A member whose file may still be open is *awaited*, and its node gets a roll call. The member is
  * removed when the node has answered without reclaiming it, or has been dead for
  * broker.session.timeout.ms. Removing it too early is safe, because a later claim is rejected.
+ *
+ * The member of a roaming file (lib/protocol/roaming.h) can return through any node, so no node can
+ * answer for it. It is awaited until its session.timeout.ms has passed.
  */
 #include "daemon/coordinators/groups/coordinator_watch.h"
 
@@ -15,6 +18,7 @@
 #define SOCKET_GRACE_MS 3000
 /* Tokens start at the time shifted by this many bits, so that coordinators use different ones. */
 #define TOKEN_TIME_SHIFT 20
+#define REOPENED_TEXT "the member's file was reopened"
 
 /* An element of coordinator.awaited. It is obsolete once the slot has another ticket. */
 struct awaited {
@@ -45,21 +49,63 @@ bool coordinator_is_replicated(const struct coordinator *c)
 	return true;
 }
 
-void coord_prepare_join(struct coordinator *c, const struct be_member *m, struct group_join *j)
+static void fence(struct be_member *m, const char *why)
 {
+	m->slot = GROUP_NONE;
+	m->share_cnt = 0;
+	m->fenced = true;
+	m->why = why;
+}
+
+/* Takes a member from the file that has it. A waiting read of that file fails. */
+static void displace(struct coordinator *c, struct be_member *m)
+{
+	fence(m, REOPENED_TEXT);
+	c->host->mount->on_member(c->host, m->owner);
+}
+
+static bool has_same_key(const struct be_member *m, const struct group_member_view *v)
+{
+	return m->caller.key && v->mount.key == m->caller.key && v->uid == m->caller.uid;
+}
+
+/* Finds the member that an earlier or a later open of the same roaming file has. */
+static bool find_same_key(const struct be_member *m, struct group_member_view *ret)
+{
+	ret->slot = GROUP_NONE;
+	while (m->caller.key && group_member_next(m->g->core, ret->slot, ret))
+		if (has_same_key(m, ret))
+			return true;
+	return false;
+}
+
+int coord_prepare_join(struct coordinator *c, const struct be_member *m, struct group_join *j,
+		       struct be_why *why)
+{
+	const struct be_caller *who = &m->caller;
 	struct group_member_view v;
 
 	if (m->slot != GROUP_NONE)
-		return;
-	if (m->caller.can_resume)
-		j->mount =
-			(struct group_mount){ next_token(c), m->caller.node, m->caller.is_socket };
+		return 0;
+	/* The client has not received the state of that member, so it cannot reclaim it. */
+	if (find_same_key(m, &v)) {
+		if (v.mount.turn > who->turn)
+			return why_fail(why, -ESTALE, REOPENED_TEXT);
+		if (v.owner)
+			displace(c, v.owner);
+		group_leave(m->g->core, host_round_ms(c->host), v.slot);
+		coord_touch(c, m->g);
+	}
+	if (who->can_resume)
+		j->mount = (struct group_mount){ next_token(c), who->node, who->is_socket, who->key,
+						 who->turn };
 	/* The consumer has restarted, or the response to its first join was lost. */
 	if (j->member_id && group_member_find(m->g->core, j->member_id, &v) && v.ticket &&
 	    !v.instance) {
 		group_leave(m->g->core, host_round_ms(c->host), v.slot);
 		coord_touch(c, m->g);
 	}
+	return 0;
 }
 
 /* ---- The roll call ---- */
@@ -84,13 +130,26 @@ static void await(struct coordinator *c, struct coord_group *g, uint32_t slot)
 	timer_arm_by(&c->host->timers, &c->roll_call, 0);
 }
 
-bool coord_await_members(struct coordinator *c, struct coord_group *g)
+/* After a power loss, new records can get the offsets of lost ones. A single broker has no leader
+ * epochs with which a stream could notice that, so it must start again at the committed offsets. */
+static bool may_return(const struct coord_group *g, const struct group_member_view *v,
+		       bool is_clean)
+{
+	const struct host *host = g->c->host;
+
+	if (host->cluster)
+		return true;
+	return v->mount.is_socket &&
+	       (!v->is_stream || g->be.is_queue || is_clean || host->has_kept_files);
+}
+
+bool coord_await_members(struct coordinator *c, struct coord_group *g, bool is_clean)
 {
 	struct group_member_view v = { .slot = GROUP_NONE };
 	bool has_any = false;
 
 	while (group_member_next(g->core, v.slot, &v)) {
-		if (!v.mount.token || !(c->host->cluster || v.mount.is_socket))
+		if (!v.mount.token || !may_return(g, &v, is_clean))
 			continue;
 		c->last_token = MAX(c->last_token, v.mount.token);
 		await(c, g, v.slot);
@@ -142,6 +201,12 @@ static bool call_member(struct coordinator *c, struct awaited *a, struct buf *se
 
 	if (!g)
 		return false;
+	/* The call only makes the node reopen the file, if it still has it. */
+	if (v.mount.key) {
+		if (a->due_ms == INT64_MAX && c->host->fs)
+			coord_call_mount(c, g, v.mount.node, sent);
+		return a->due_ms == INT64_MAX;
+	}
 	if (!c->host->cluster || !c->host->fs || coord_call_mount(c, g, v.mount.node, sent))
 		a->seen_ms = host_round_ms(c->host);
 	else
@@ -190,14 +255,6 @@ void be_members_reclaimed(struct host *host, uint32_t node, uint32_t shard)
 
 /* ---- Closing ---- */
 
-static void fence(struct be_member *m, const char *why)
-{
-	m->slot = GROUP_NONE;
-	m->share_cnt = 0;
-	m->fenced = true;
-	m->why = why;
-}
-
 void be_member_close(struct host *host, struct be_member *m, enum be_close how)
 {
 	struct coordinator *c = host->groups;
@@ -206,8 +263,12 @@ void be_member_close(struct host *host, struct be_member *m, enum be_close how)
 
 	coord_kept_forget_member(c, m);
 	coord_watch_on_close(m);
-	if (group_member_get(g->core, m->slot, &v) && v.mount.token &&
-	    (how == BE_CLOSE_SESSION || (how == BE_CLOSE_RESTART && v.mount.is_socket)))
+	if (!group_member_get(g->core, m->slot, &v))
+		v.mount = (struct group_mount){ 0 };
+	if (how == BE_CLOSE_RESTART && v.mount.key)
+		group_await(g->core, host_round_ms(c->host), m->slot, next_token(c));
+	else if (v.mount.token &&
+		 (how == BE_CLOSE_SESSION || (how == BE_CLOSE_RESTART && v.mount.is_socket)))
 		await(c, g, m->slot);
 	else
 		group_leave(g->core, host_round_ms(c->host), m->slot);
@@ -336,8 +397,13 @@ void be_members_resumed(struct host *host)
  * predecessor, whose replacement was lost in a crash. */
 static void reject_claim(struct be_member *m)
 {
-	struct group_member_view v = { .slot = GROUP_NONE };
+	struct group_member_view v;
 
+	if (find_same_key(m, &v) && v.mount.turn > m->caller.turn) {
+		fence(m, REOPENED_TEXT);
+		return;
+	}
+	v.slot = GROUP_NONE;
 	while (m->first.instance && group_member_next(m->g->core, v.slot, &v)) {
 		if (v.instance && !strcmp(v.instance, m->first.instance) &&
 		    (v.mount.token ? v.mount.token > m->claim.token : v.liveness != GROUP_AWAY)) {
@@ -346,15 +412,19 @@ static void reject_claim(struct be_member *m)
 		}
 	}
 	m->expelled = true;
-	m->was_absent = !m->caller.is_socket;
+	m->was_absent = !m->caller.is_socket || m->caller.key;
 	m->why = "the member was removed while its mount was disconnected";
 }
 
 /* A client of the socket supplies its own state, and could guess the token of another user. */
 static bool is_claimed(const struct be_member *m, const struct group_member_view *v)
 {
-	return v->mount.token == m->claim.token && v->mount.node == m->caller.node &&
-	       v->is_stream == m->is_stream && (!m->caller.is_socket || v->uid == m->caller.uid);
+	const bool is_its_file = v->mount.key || m->caller.key
+					 ? has_same_key(m, v) && m->caller.turn >= v->mount.turn
+					 : v->mount.node == m->caller.node;
+
+	return v->mount.token == m->claim.token && is_its_file && v->is_stream == m->is_stream &&
+	       (!m->caller.is_socket || v->uid == m->caller.uid);
 }
 
 static int take_claim(struct coordinator *c, struct be_member *m)
@@ -366,14 +436,16 @@ static int take_claim(struct coordinator *c, struct be_member *m)
 		reject_claim(m);
 		return 0;
 	}
-	/* The mount's previous session has yet to close the file. */
+	/* The mount's previous session, or the client's previous connection, still has the file. */
 	if (v.owner) {
-		fence(v.owner, "the member's file was reopened");
+		displace(c, v.owner);
 		group_await(m->g->core, host_round_ms(c->host), v.slot, next_token(c));
 	}
 	r = attach(c, m);
 	if (r)
 		return r;
+	if (m->caller.key)
+		group_on_roamed(m->g->core, m->slot, m->caller.node, m->caller.turn);
 	group_on_resumed(m->g->core, m->slot, m->claim.stamp, m->claim.generation);
 	coord_begin(c, m);
 	/* A crash may have lost its last subscription. If that fails now, the stored one stays. */

@@ -187,6 +187,7 @@ static void restore_leases(struct coord_queue *q, struct coord_part *part)
 		struct queue_holder *h = holder_find(q, e->holder_name, true);
 
 		holder_store(h);
+		roaming_on_load(q, h);
 		queue_restore(e, h, queue_now(q->c).mono_ms);
 	}
 	qpart_changed(part);

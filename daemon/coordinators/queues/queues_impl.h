@@ -28,6 +28,10 @@
 /* The scan looks for this many ready records in a topic, and for at least 32 in a partition. */
 #define FEED_READY_MAX 8192U
 
+/* The name of a roaming stream's holder starts with this character, which no request can use. */
+#define ROAMING_PREFIX '~'
+#define ROAMING_NAME_LEN 32
+
 /* The subjects of the notes in `errors`. Each has its own rate limit. */
 enum queue_note {
 	NOTE_HEADER,
@@ -163,9 +167,10 @@ struct be_worker {
 	struct identity who; /* owned */
 	uint32_t node;
 	int32_t opened_tgid, last_tgid;
-	int64_t opened_ms;		/* monotonic */
-	struct receive_request request; /* a stream has only the topic */
-	struct queue_holder leases;	/* of a stream */
+	int64_t opened_ms;		     /* monotonic */
+	struct receive_request request;	     /* a stream has only the topic */
+	struct queue_holder leases;	     /* of a stream */
+	char roaming_name[ROAMING_NAME_LEN]; /* the holder of a roaming stream; otherwise empty */
 	bool polls, awaits_scan;
 	/* Its place in feed->readers is skipped unless one of these is set. */
 	bool is_blocked, polls_in_turn;
@@ -315,6 +320,15 @@ void queue_end_restore(struct coord_queue *q);
 /* Repeats the roll call, and gives up on dead mounts. */
 void mounts_call(struct timer *t);
 
+/* ---- queues_roaming.c ---- */
+
+/* Starts to store the leases of a roaming stream, and takes them from its previous file. */
+void roaming_begin(struct be_worker *w, const struct be_caller *c);
+/* The stream has lost its file. Its leases wait for the next one. */
+void roaming_hold(struct be_worker *w);
+/* Call before stored leases are given to this holder. */
+void roaming_on_load(const struct coord_queue *q, struct queue_holder *h);
+
 /* ---- queues_ack.c ---- */
 
 /* Handles a write to `ack` or `reject`, like be_group_write(). */
@@ -331,6 +345,11 @@ void queue_fail_rejects(struct coord_queue *q, int err, const char *text);
 void worker_try_attach(struct be_worker *w);
 /* Disconnects it, and sets the error for its next read. */
 void worker_detach(struct be_worker *w, int err, const char *text);
+/* Returns the records of a take that the worker has not received. */
+void worker_undo_take(struct be_worker *w);
+/* Starts to decode the result of be_queue_save(). Returns 1 if claims for the worker's topic
+ * follow, and otherwise 0 or -EBADMSG. */
+MUST_CHECK int worker_open_claims(const struct be_worker *w, struct cursor *cur, int32_t *ret_tgid);
 /* Wakes the workers whose takes are replicated now. Returns whether there are any. */
 bool workers_confirm(struct coordinator *c, bool wakes);
 

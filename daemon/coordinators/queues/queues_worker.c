@@ -109,8 +109,7 @@ static int worker_new(struct coord_queue *q, const struct be_caller *c, void *ow
 	return 0;
 }
 
-/* Returns the records of a take that the worker has not received. */
-static void undo_take(struct be_worker *w)
+void worker_undo_take(struct be_worker *w)
 {
 	struct queue_holder *h = w->member ? &w->leases : holder_find(w->queue, w->taker, false);
 
@@ -118,8 +117,8 @@ static void undo_take(struct be_worker *w)
 		holder_return(h, w->token, w->token);
 }
 
-/* A stream on the socket ends with its broker process. Its leases continue like those of `receive`,
- * so the worker can still acknowledge or renew them by their tokens. */
+/* A stream on the socket that does not roam ends with its broker process. Its leases continue like
+ * those of `receive`, so the worker can still acknowledge or renew them by their tokens. */
 static void keep_leases(struct be_worker *w)
 {
 	struct queue_holder *h = holder_find(w->queue, "", true);
@@ -140,7 +139,9 @@ static void end_leases(struct be_worker *w, enum be_close how)
 {
 	struct coord_queue *q = w->queue;
 
-	undo_take(w);
+	worker_undo_take(w);
+	if (how != BE_CLOSE_FINAL && *w->roaming_name)
+		roaming_hold(w);
 	if (how == BE_CLOSE_RESTART && w->leases.cnt)
 		keep_leases(w);
 	if (how == BE_CLOSE_SESSION && w->mount) {
@@ -188,7 +189,9 @@ int be_queue_open(struct be_member *m, const struct be_caller *c, void *owner,
 	w->member = m;
 	m->worker = w;
 	snprintf(w->request.topic, sizeof(w->request.topic), "%s", m->topic);
-	if (q->c->host->cluster) {
+	if (c->key) {
+		roaming_begin(w, c);
+	} else if (q->c->host->cluster) {
 		w->mount = mount_get(q, c->node);
 		w->mount->stream_cnt++;
 	}
@@ -236,7 +239,7 @@ static int set_request(struct be_worker *w, const char *text, size_t len, struct
 		receive_request_fini(&req);
 		return r;
 	}
-	undo_take(w);
+	worker_undo_take(w);
 	w->token = 0;
 	list_remove(&w->of_confirming);
 	/* A share consumer repeats its request with every fetch, and keeps its place. */
@@ -466,6 +469,8 @@ int be_queue_take(struct be_worker *w, struct be_take *t, struct be_why *why)
 		*why = w->notice.why;
 		return w->notice.err;
 	}
+	if (*w->roaming_name && w->member->fenced)
+		return why_fail(why, -ESTALE, "%s", w->member->why);
 	if (w->notice.err)
 		return take_notice(&w->notice, why);
 	r = worker_attach(w, why);
@@ -532,7 +537,7 @@ int be_queue_confirm(struct be_worker *w, struct be_why *why)
 		if (r) {
 			snprintf(why->text, sizeof(why->text), "cannot store the delivery: %s",
 				 log_errno_name(r));
-			undo_take(w);
+			worker_undo_take(w);
 			w->token = 0;
 			return r;
 		}
@@ -548,7 +553,7 @@ int be_queue_confirm(struct be_worker *w, struct be_why *why)
 	 */
 	r = w->has_waited && !set_clocks(w, true) ? -ENOMSG : 0;
 	if (r)
-		undo_take(w);
+		worker_undo_take(w);
 	w->token = 0;
 	return r;
 }
@@ -633,24 +638,32 @@ void be_queue_save(const struct be_worker *w, struct buf *out)
 	}
 }
 
+int worker_open_claims(const struct be_worker *w, struct cursor *cur, int32_t *ret_tgid)
+{
+	const uint8_t *topic_id;
+	uint8_t version;
+
+	if (!cur_left(cur) || !w->feed)
+		return 0;
+	version = cur_get_u8(cur);
+	topic_id = cur_get(cur, 16);
+	*ret_tgid = (int32_t)cur_get_le32(cur);
+	if (cur->err || version != CLAIMS_VERSION)
+		return -EBADMSG;
+	return !memcmp(topic_id, w->feed->topic->id, 16);
+}
+
 int be_queue_reclaim(struct be_worker *w, const void *data, size_t len)
 {
 	struct coord_feed *f = w->feed;
-	const uint8_t *topic_id;
 	struct cursor cur;
-	uint8_t version;
 	int32_t tgid;
+	int r;
 
-	if (!len || !f)
-		return 0;
 	cur_init(&cur, data, len);
-	version = cur_get_u8(&cur);
-	topic_id = cur_get(&cur, 16);
-	tgid = (int32_t)cur_get_le32(&cur);
-	if (cur.err || version != CLAIMS_VERSION)
-		return -EBADMSG;
-	if (memcmp(topic_id, f->topic->id, 16) != 0)
-		return 0;
+	r = worker_open_claims(w, &cur, &tgid);
+	if (r <= 0)
+		return r;
 	w->last_tgid = tgid;
 	while (cur_left(&cur) && w->leases.cnt < STREAM_LEASES_MAX) {
 		bool may_restore = w->queue->is_restoring && (!w->mount || w->mount->may_restore);

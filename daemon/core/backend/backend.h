@@ -36,6 +36,9 @@ struct be_caller {
 	bool can_resume; /* that node keeps the state of the member's file */
 	bool is_socket;	 /* so does a client of the node's socket */
 	enum be_commit_mode commit; /* from the name of its stream */
+	/* Of a roaming file (lib/protocol/roaming.h). Otherwise they are 0. */
+	uint64_t key, turn;
+	int32_t reader; /* the process that read it last, on its previous connection; 0: none */
 };
 
 /* A consumer group (docs/guides/consumer-groups.md). As with topics: a pointer stays good while the

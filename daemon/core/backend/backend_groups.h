@@ -32,7 +32,8 @@ enum be_group_file {
 enum be_close {
 	BE_CLOSE_FINAL,
 	BE_CLOSE_SESSION, /* its mount's forwarding session has ended, so the mount may reopen it */
-	BE_CLOSE_RESTART, /* it is open on the socket of a broker that restarts */
+	/* Its client may reopen it, because the broker restarts or because the file roams. */
+	BE_CLOSE_RESTART,
 };
 
 /* With this and the member ID, a file continues as the same member on another coordinator. */

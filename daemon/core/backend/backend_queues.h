@@ -70,6 +70,9 @@ const char *be_queue_topic(const struct be_worker *w);
  */
 void be_queue_save(const struct be_worker *w, struct buf *out);
 int be_queue_reclaim(struct be_worker *w, const void *data, size_t len);
+/* The same for a roaming file, whose claims are not trusted and may be empty. They only select from
+ * the leases that the queue holds for the file. The client has never received the other ones. */
+void be_queue_take_back(struct be_worker *w, const void *data, size_t len);
 /* This process has resumed the files of the previous one. */
 void be_queue_on_resumed(struct host *host);
 /* That mount has reopened all its streams of the shard. */

@@ -20,6 +20,8 @@ void host_topic_unref(struct host *host, struct be_topic *t);
 bool be_requires_append(struct host *host);
 /* The same for the releases whose gateways expect ESTALE after a deletion. */
 bool be_has_deleted_errno(struct host *host);
+/* The same for the releases whose coordinators cannot hold a roaming file's member. */
+bool be_allows_roaming(struct host *host);
 
 /* Metadata changes. Each returns 0, -EINPROGRESS or an errno with why. */
 int be_topic_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,

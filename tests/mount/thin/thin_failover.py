@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""The open files of a thin mount continue when its gateway or its broker dies."""
+"""The open files of a thin mount continue when its gateway or its broker dies.
+
+thin_failover_spread.py runs this file as the module `spread`.
+"""
 
 import contextlib
 import errno
@@ -116,9 +119,8 @@ def members(name):
     os.write(receive, f"topic={name} lease.ms=600000\n".encode())
     assert_eq("one", json.loads(os.read(receive, 9999))["value"])
     yield
-    assert_eq(b"two\n", os.read(first, 4))
-    assert_errno("ESTALE", os.read, second, 4)
-    assert_eq(b"one\n", os.read(second, 4))
+    assert_eq(b"six\n", os.read(first, 4))
+    assert_eq([b"e\n", b"two\n"], [os.read(second, 2), os.read(second, 4)])
     assert_eq("two", json.loads(os.read(receive, 9999))["value"])
 
 
@@ -131,7 +133,7 @@ def seeked_member(name):
     os.lseek(fd, 4, os.SEEK_SET)
     assert_eq(b"tw", os.read(fd, 2))
     yield
-    assert_errno("ESTALE", os.read, fd, 99)
+    assert_eq(b"o\n", os.read(fd, 99))
 
 
 def transaction(name):
@@ -264,6 +266,10 @@ def unanswered_calls():
 
 with Cluster("--set", "offsets.topic.num.partitions=3") as cluster, contextlib.ExitStack() as stack:
     gateways = {node.number: stack.enter_context(Gateway(data=node.data)) for node in cluster}
+    if __name__ == "spread":
+        cluster[1].append("cluster/control", b"spread\n")
+        wait_until(lambda: b"spread" not in cluster[1].read("cluster/control"), 60)
+        cluster.converge()
     with ThinMount("thin", ",".join(gateway.url for gateway in gateways.values())) as mount:
         reload_under_load()
         survive(kill_gateway)

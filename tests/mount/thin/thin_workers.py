@@ -52,9 +52,11 @@ def process(fault=lambda: None):
 
 allow_log("login.*failed")
 with Cluster() as cluster:
-    for name in "topics/in", "topics/file", "topics/out", "groups/q":
+    for name in "topics/in", "topics/file", "topics/out", "groups/q", "groups/p":
         os.mkdir(cluster[3].path(name))
-    cluster[3].append("groups/q/config", b"mode=queue\n")
+    # The commands that exit while their gateway is silent leave their members behind.
+    cluster[3].append("groups/q/config", b"mode=queue\nsession.timeout.ms=5000\n")
+    cluster[3].append("groups/p/config", b"commit=manual\nsession.timeout.ms=5000\n")
     cluster.wait_in_sync("out")
     with Gateway(data=cluster[1].data) as first, Gateway(data=cluster[2].data) as second:
         options = client_options(f"{first.url},{second.url}")

@@ -1,0 +1,7 @@
+#!/usr/bin/env python3
+"""The checks of thin_failover.py, in a cluster whose coordinators are spread."""
+
+import os
+import runpy
+
+runpy.run_path(os.path.join(os.path.dirname(__file__), "thin_failover.py"), run_name="spread")
