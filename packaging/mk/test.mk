@@ -42,6 +42,13 @@ $(NGINX): | setup-test
 	@cd build/nginx && apt-get -qq -o APT::Sandbox::User=root download nginx
 	@dpkg-deb -x build/nginx/nginx_*.deb build/nginx
 
+HAPROXY := build/haproxy/usr/sbin/haproxy
+$(HAPROXY): | setup-test
+	@rm -rf build/haproxy && mkdir -p build/haproxy
+	@cd build/haproxy && apt-get -qq -o APT::Sandbox::User=root download haproxy liblua5.3-0 \
+		libopentracing-c-wrapper0 libopentracing1
+	@for package in build/haproxy/*.deb; do dpkg-deb -x $$package build/haproxy; done
+
 NATS_SERVER := build/nats/usr/sbin/nats-server
 $(NATS_SERVER): | setup-test
 	@rm -rf build/nats && mkdir -p build/nats
@@ -113,7 +120,9 @@ $(S3_SERVERS): tests/mount/bucket/s3_servers.txt
 # Debian's Go is too old for the benchmark's Kafka client.
 GO := build/go/installed
 $(GO): tests/bench/kafka_client/toolchain.txt
-$(KUBERNETES) $(S3_SERVERS) $(GO):
+TRAEFIK := build/traefik/installed
+$(TRAEFIK): tests/mount/thin/traefik.txt
+$(KUBERNETES) $(S3_SERVERS) $(GO) $(TRAEFIK):
 	@[ -n '$(CONDA)' ] || { echo 'topicfs: install micromamba, mamba or conda' >&2; exit 1; }
 	@rm -rf $(@D)
 	@'$(CONDA)' create -q -y -p '$(CURDIR)/$(@D)' --override-channels -c conda-forge --file $<
@@ -271,7 +280,8 @@ check-arm64: long-arm64 ## cross-build for arm64, and test under qemu-user; [SEE
 endif
 
 # What the parts of tests/lib/long need.
-.PHONY: long-java long-hosts long-containers long-broken
+.PHONY: long-java long-hosts long-containers long-broken long-proxies
+long-proxies: $(NGINX) $(HAPROXY) $(TRAEFIK)
 check-containers long-containers: $(TESTCONTAINERS)
 # Objects are compiled once here, instead of in each copy of the tree.
 long-broken: setup-test

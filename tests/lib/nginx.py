@@ -48,7 +48,7 @@ def proxy(*ports: int, more: str = ""):
     route of thin clients."""
     location = example("nginx", 0).removesuffix("}") + more + "}"
     address = reserved_address()
-    upstreams = "".join(f"server 127.0.0.1:{port};" for port in ports)
+    upstreams = "".join(f"server 127.0.0.1:{port} max_fails=0;" for port in ports)
     return serve(address,
                  f"upstream topicfs {{ {upstreams} }} server {{ listen {address}; {location} }}")
 
