@@ -1,5 +1,6 @@
 #include "lib/io/disk.h"
 
+#include "lib/base/clock.h"
 #include "lib/base/limits.h"
 #include "lib/base/log.h"
 #include "lib/io/machine.h"
@@ -9,6 +10,7 @@
 #include "lib/io/pool.h"
 #include "lib/io/reclaim.h"
 #include "lib/io/ring.h"
+#include "lib/io/route.h"
 #include "lib/io/writeback.h"
 
 #include <dirent.h>
@@ -49,6 +51,9 @@ struct io_disk {
 	bool no_nowait; /* RWF_NOWAIT is not supported here */
 	enum own_fs fs;
 	struct ring *ring; /* NULL: refused */
+	struct route route;
+	struct disk_req *timed; /* the write in flight that `route` will count, or NULL */
+	int64_t timed_us;	/* its start */
 	struct pools pools;
 	struct reclaimer reclaimer;
 	struct page_watches watches;
@@ -569,14 +574,31 @@ static void io_work(void *ctx, struct disk_req *req)
 	}
 }
 
+static int submit_write(struct io_disk *io, struct disk_req *req)
+{
+	const int64_t now_us = clock_read_us(CLOCK_MONOTONIC);
+	/* In POOL_DISK, the write could wait behind long syncs of segments. */
+	int err = io->route.uses_thread ? pool_submit(io->pools.v[POOL_URGENT], req) : -EAGAIN;
+
+	if (err)
+		err = ring_submit(io->ring, req);
+	if (!err && !io->timed) {
+		io->timed = req;
+		io->timed_us = now_us;
+	}
+	return err;
+}
+
 static int io_submit(struct disk *d, struct disk_req *req)
 {
 	struct io_disk *io = io_disk_of(d);
 
 	if (req->op == DISK_OP_READ)
 		page_watch_end(&io->watches, req->fd);
-	if (io->ring && (req->op == DISK_OP_READ || req->op == DISK_OP_WRITE))
+	if (io->ring && req->op == DISK_OP_READ)
 		return ring_submit(io->ring, req);
+	if (io->ring && req->op == DISK_OP_WRITE)
+		return submit_write(io, req);
 	return pools_submit(&io->pools, req);
 }
 
@@ -586,7 +608,12 @@ static struct disk_req *io_reap(struct disk *d)
 	struct disk_req *req = io->ring ? ring_reap(io->ring) : NULL;
 
 	reclaim_reap(&io->reclaimer);
-	return req ? req : pools_reap(&io->pools);
+	req = req ?: pools_reap(&io->pools);
+	if (req && req == io->timed) {
+		route_on_write(&io->route, clock_read_us(CLOCK_MONOTONIC) - io->timed_us);
+		io->timed = NULL;
+	}
+	return req;
 }
 
 /* A watch would not see the writes of an I/O thread. */
@@ -769,7 +796,7 @@ bool io_disk_ring_is_busy(struct disk *d)
 {
 	struct io_disk *io = io_disk_of(d);
 
-	return io->ring && ring_is_busy(io->ring);
+	return io->ring && (io->timed || ring_is_busy(io->ring));
 }
 
 bool io_disk_has_ring(struct disk *d)

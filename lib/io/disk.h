@@ -4,7 +4,8 @@
  * Paths are opened relative to a descriptor of the data directory. Plain calls run on the calling
  * thread, which is always the same one, the owner. Requests:
  *
- *   DISK_OP_READ, DISK_OP_WRITE     io_uring (ring.h), or the pool where it is refused
+ *   DISK_OP_READ                    io_uring (ring.h), or the pool where it is refused
+ *   DISK_OP_WRITE                   the same, or the pool while that is faster (route.h)
  *   all others                      the pool (pool.h): a few threads that block for the owner
  *
  * Both raise one eventfd when something has finished. Descriptors are the process's own.
@@ -42,7 +43,7 @@ void io_disk_ack(struct disk *d);
 bool io_disk_has_finished(struct disk *d);
 /* Whether a request with is_bulk or is_urgent is in flight. */
 bool io_disk_has_bulk_work(struct disk *d);
-/* Whether io_uring carries a read or a journal write now. */
+/* Whether a request for io_uring is in flight, even if route.h has given it to a thread. */
 bool io_disk_ring_is_busy(struct disk *d);
 /* Whether io_uring carries reads and journal writes (for the log and for tests). */
 bool io_disk_has_ring(struct disk *d);
