@@ -156,10 +156,12 @@ struct appender *appender_get(struct appenders *all, const struct user *u, const
 	return found;
 }
 
-void appender_put(struct appenders *all, struct appender *a)
+bool appender_put(struct appenders *all, struct appender *a)
 {
+	bool is_shared;
+
 	pthread_mutex_lock(&all->lock);
-	a->refs--;
+	is_shared = --a->refs;
 	LIST_FOREACH_SAFE(pos, tmp, &all->all) {
 		struct appender *old = LIST_ENTRY(pos, struct appender, link);
 
@@ -169,6 +171,7 @@ void appender_put(struct appenders *all, struct appender *a)
 			appender_free(all, old);
 	}
 	pthread_mutex_unlock(&all->lock);
+	return is_shared;
 }
 
 /* Switches this thread to another user. Does nothing without tokens. */

@@ -63,7 +63,8 @@ void appenders_free(struct appenders *all);
  */
 struct appender *appender_get(struct appenders *all, const struct user *u, const char *topic,
 			      bool syncs, struct refusal *r);
-void appender_put(struct appenders *all, struct appender *a);
+/* Returns whether other requests or lanes are using the appender. */
+bool appender_put(struct appenders *all, struct appender *a);
 
 /* Chooses a record's partition with Kafka's hash of the key. Records without a key (NULL) or with a
  * key in hot.keys stick to one partition for a few KiB and then move to the next. Returns false

@@ -448,7 +448,7 @@ bool call_publish(struct request *q, struct answer *a)
 	if (!rs.to)
 		return false;
 	good = parse_condition(&rs) && parse(&rs) && conclude(&rs, send_all(&rs), a);
-	appender_put(q->http->appenders, rs.to);
+	q->has_company = appender_put(q->http->appenders, rs.to);
 	records_fini(&rs);
 	return good;
 }

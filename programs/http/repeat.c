@@ -11,6 +11,8 @@
 
 /* Entering a lane can start a thread, so a short series of requests would lose by it. */
 #define REPEATS_MIN 7U
+/* Concurrent producers share that thread, and gain most from leaving their own. */
+#define REPEATS_SHARED_MIN 1U
 
 void repeat_begin(struct repeat *r, const char *target)
 {
@@ -85,7 +87,8 @@ bool repeat_end(struct repeat *r, const struct request *q, bool is_published)
 		      !word_compare(word_of_buf(&r->head.text), word_of_buf(&last.text));
 	buf_fini(&last.text);
 	r->cnt = is_repeated ? r->cnt + 1 : 0;
-	return r->cnt >= REPEATS_MIN && is_between_requests(r, request_socket(q));
+	return r->cnt >= (q->has_company ? REPEATS_SHARED_MIN : REPEATS_MIN) &&
+	       is_between_requests(r, request_socket(q));
 }
 
 void repeat_resume(struct repeat *r, uint64_t taken_bytes)

@@ -48,7 +48,8 @@ struct request {
 	const struct request_key *key;
 	enum body_type body_type;
 	bool is_head, is_http_1_1;
-	bool is_decoded; /* records are read or written in the jsonl format */
+	bool is_decoded;  /* records are read or written in the jsonl format */
+	bool has_company; /* other connections were publishing to the topic at the same time */
 	struct buf body;
 	struct refusal refusal;
 	size_t charged; /* bytes of the response that the memory budget has counted */

@@ -110,6 +110,14 @@ def check_other_requests(peer):
     assert_eq(b"", peer.file.read())
 
 
+def check_early_entry():
+    """With another producer on the topic, the second request is enough."""
+    with Peer() as peer:
+        for value in "first", "second":
+            assert_stored(value, peer.post(message(value)))
+        wait_until(peer.is_in_lane)
+
+
 def check_request_inside_body():
     """libmicrohttpd has read the last head, so the lane must not take its body for a request."""
     inner = request(message("smuggled")).decode()
@@ -171,6 +179,7 @@ with Broker() as broker, Web("--tokens", TOKENS) as web:
     check_concurrent_producers()
     with Peer() as other, Peer() as rider:
         other.enter_lane()
+        check_early_entry()
         check_other_requests(rider.enter_lane())
         check_other_requests(other)
     check_request_inside_body()
