@@ -79,7 +79,7 @@ int open_check(const struct fs *fs, const struct where *w, int flags, const char
 		return -EPERM;
 	}
 	if (writes && is_text(w->kind) && w->kind != NODE_SOCKET && w->kind != NODE_USAGE &&
-	    (!node_is_control(w->kind) || schema_file_is_deleted(w))) {
+	    (!node_is_control(w->kind) || schema_file_is_read_only(w))) {
 		*ret_why = "this file is read only";
 		return -EPERM;
 	}

@@ -1,6 +1,7 @@
 #include "daemon/registry/schemas_impl.h"
 
 #include "lib/base/pattern.h"
+#include "lib/base/sort.h"
 #include "lib/schema/contract.h"
 #include "lib/schema/steps.h"
 
@@ -198,6 +199,40 @@ void schemas_text(struct host *host, struct buf *out)
 
 	while ((m = metadata_next_schema(host_metadata(host), &w)) && !w.deleted)
 		schemas_put_line(w.subject, m, 0, out);
+}
+
+int be_schema_subject_text(struct host *host, const char *subject, struct buf *out)
+{
+	const struct metadata_subject *s = metadata_find_subject(host_metadata(host), subject);
+
+	for (uint32_t i = 0; s && i < s->schema_cnt; i++)
+		schemas_put_line(s->name, s->schemas[i], 0, out);
+	return buf_err(out);
+}
+
+static int order_versions(const void *a, const void *b)
+{
+	const struct metadata_schema *const *x = a, *const *y = b;
+
+	return strcmp((*x)->subject->name, (*y)->subject->name)
+		       ?: order_u32(&(*x)->version, &(*y)->version);
+}
+
+int be_schema_id_text(struct host *host, uint32_t id, struct buf *out)
+{
+	const size_t size = sizeof(struct metadata_schema *);
+	const struct metadata_schema *const *v;
+	struct buf found = { 0 };
+	int r;
+
+	metadata_list_with_id(host_metadata(host), id, &found);
+	buf_sort(&found, size, order_versions);
+	v = (const void *)found.data;
+	for (size_t i = 0; i < found.len / size; i++)
+		schemas_put_line(v[i]->subject->name, v[i], 0, out);
+	r = buf_err(&found) ?: buf_err(out);
+	buf_fini(&found);
+	return r;
 }
 
 int be_schema_deleted_text(struct host *host, struct buf *out)

@@ -139,7 +139,7 @@ static line_filter *filter_of(const struct where *w)
 	case NODE_SCHEMA_LIST:
 		return sees_schema;
 	case NODE_SCHEMA:
-		return !strcmp(w->node->name, SCHEMA_DELETED_LIST) ? sees_schema : NULL;
+		return schema_file_is_list(w->node->name) ? sees_schema : NULL;
 	default:
 		return NULL;
 	}

@@ -8,6 +8,7 @@
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_text.h"
 
+#include "lib/base/word_parse.h"
 #include "lib/record/json.h"
 
 #include <errno.h>
@@ -23,6 +24,9 @@ struct version_name {
 
 #define GLOBAL_CONFIG "@config"
 #define QUERY "@query"
+#define DELETED_LIST "@deleted"
+#define SUBJECT_LIST "@of="
+#define ID_LIST "@id="
 
 /* Takes a positive decimal number of at most max_len digits from the front of *text. 0: none. */
 static uint64_t take_number(const char **text, size_t max_len)
@@ -117,6 +121,20 @@ static int new_node(struct fs *fs, const char *subject, const char *name, enum n
 	return strlen(path) > NODE_NAME_MAX ? -ENAMETOOLONG : node_new(fs, &w, NULL, path, ret_id);
 }
 
+/* The id in "@id=ID", or 0. */
+static uint32_t listed_id(const char *name)
+{
+	struct word rest = word_of(name);
+
+	return word_take_prefix(&rest, ID_LIST) ? schema_number(rest, UINT32_MAX) : 0;
+}
+
+bool schema_file_is_list(const char *name)
+{
+	return !strcmp(name, DELETED_LIST) || listed_id(name) ||
+	       !strncmp(name, SUBJECT_LIST, strlen(SUBJECT_LIST));
+}
+
 int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
 {
 	struct version_name v;
@@ -126,9 +144,8 @@ int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name
 	if (dir->kind == NODE_SCHEMAS && !strcmp(name, GLOBAL_CONFIG))
 		return node_new(fs, &(struct where){ .kind = NODE_SUBJECT_CONFIG }, NULL, name,
 				ret_id);
-	if (dir->kind == NODE_SCHEMAS &&
-	    (!strcmp(name, SCHEMA_DELETED_LIST) || !strcmp(name, QUERY) ||
-	     find_deleted(fs, name, &s, &schema)))
+	if (dir->kind == NODE_SCHEMAS && (schema_file_is_list(name) || !strcmp(name, QUERY) ||
+					  find_deleted(fs, name, &s, &schema)))
 		return node_new(fs, &(struct where){ .kind = NODE_SCHEMA }, NULL, name, ret_id);
 	if (dir->kind == NODE_SCHEMAS) {
 		if (!be_subject_find(fs->host, name, &s))
@@ -174,7 +191,7 @@ void schema_file_list(struct fs_req *req, struct listing *l, const struct where 
 		list_file(req, l, w->subject.name, "config", NODE_SUBJECT_CONFIG);
 }
 
-bool schema_file_is_deleted(const struct where *w)
+bool schema_file_is_read_only(const struct where *w)
 {
 	return w->kind == NODE_SCHEMA && *w->node->name == '@' && strcmp(w->node->name, QUERY) != 0;
 }
@@ -186,7 +203,7 @@ bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st)
 	struct version_name v;
 	int64_t ms;
 
-	if (schema_file_is_deleted(w)) {
+	if (schema_file_is_read_only(w)) {
 		if (!find_deleted(fs, w->node->name, &s, &schema))
 			return false;
 		/* Reading the version also required search permission on its subject. */
@@ -288,6 +305,15 @@ static int fill_version(struct fs *fs, const struct be_schema *schema, const cha
 	return be_schema_print(fs->host, schema, view, out);
 }
 
+static int fill_list(struct fs *fs, const char *name, struct buf *out)
+{
+	if (!strcmp(name, DELETED_LIST))
+		return be_schema_deleted_text(fs->host, out);
+	if (listed_id(name))
+		return be_schema_id_text(fs->host, listed_id(name), out);
+	return be_schema_subject_text(fs->host, name + strlen(SUBJECT_LIST), out);
+}
+
 int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
 {
 	struct version_name v;
@@ -297,8 +323,8 @@ int schema_file_fill(struct fs *fs, const struct where *w, struct buf *out)
 
 	if (w->kind == NODE_SUBJECT_CONFIG)
 		return be_subject_text(fs->host, v.subject, out);
-	if (!strcmp(name, SCHEMA_DELETED_LIST))
-		return be_schema_deleted_text(fs->host, out);
+	if (schema_file_is_list(name))
+		return fill_list(fs, name, out);
 	if (!strcmp(name, QUERY))
 		return 0;
 	if (find_deleted(fs, name, &deleted, &schema) ||

@@ -11,6 +11,8 @@
  *   schemas/S/N.descriptor  a Protobuf version as a FileDescriptorProto in base64. Not listed
  *   schemas/S/N.purge  version N; rm deletes it permanently, while rm of N soft-deletes it
  *   schemas/@deleted   lists the soft-deleted versions, each with a serial. Not listed
+ *   schemas/@of=S      the lines of cluster/schemas with this subject. Not listed
+ *   schemas/@id=ID     those with this id. Not listed
  *   schemas/@SERIAL    a soft-deleted version; rm deletes it permanently. Not listed
  *                      It has .references, .contract and .descriptor too
  *   schemas/@config    the global settings. Not listed
@@ -25,14 +27,13 @@
 
 #include "fusefs/fs.h"
 
-/* The file in schemas/ that lists the deleted versions. */
-#define SCHEMA_DELETED_LIST "@deleted"
-
 MUST_CHECK int schema_file_look_up(struct fs *fs, const struct where *dir, const char *name,
 				   uint64_t *ret_id);
 void schema_file_list(struct fs_req *req, struct listing *l, const struct where *w);
-/* Whether it is a soft-deleted version or the list of them. Neither can be written. */
-bool schema_file_is_deleted(const struct where *w);
+/* Whether a file in schemas/ has lines like those of cluster/schemas. */
+bool schema_file_is_list(const char *name);
+/* Whether it is such a list or a soft-deleted version. */
+bool schema_file_is_read_only(const struct where *w);
 /* Sets the owner, mode and time. Returns false if w has no subject to take them from. */
 bool schema_file_owner(struct fs *fs, const struct where *w, struct stat *st);
 /* Creates the node for a version or config that is about to be written. On failure, it has already

@@ -146,6 +146,9 @@ struct metadata_schema {
 	uint8_t *contract;   /* owned; as lib/schema/contract.h encodes it */
 	uint32_t references_len, contract_len;
 	uint32_t len;
+	/* Only while the version is live. */
+	const struct metadata_subject *subject;
+	struct table_link by_id;
 	char text[];
 };
 
@@ -325,6 +328,8 @@ struct metadata_walk {
 /* Returns the live versions by subject, then the soft-deleted ones, and then NULL. */
 const struct metadata_schema *metadata_next_schema(const struct metadata *md,
 						   struct metadata_walk *w);
+/* Appends a pointer to each live version that has this id, in any order. */
+void metadata_list_with_id(const struct metadata *md, uint32_t id, struct buf *out);
 /* The live or soft-deleted version that a reference names, or NULL. */
 const struct metadata_schema *metadata_resolve(const struct metadata *md,
 					       const struct metadata_reference *ref);

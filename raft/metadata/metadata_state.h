@@ -32,6 +32,7 @@ struct metadata {
 	struct catalog topics, groups;	  /* own what stands in them */
 	struct catalog homes;		  /* the topics with a trash_state.home, by that name */
 	struct catalog subjects;	  /* likewise */
+	struct hash_table schemas_by_id;  /* the live versions */
 	uint32_t schema_id;		  /* the highest so far */
 	struct metadata_deleted *deleted; /* soft-deleted versions, in the order of serials */
 	uint32_t deleted_cnt;

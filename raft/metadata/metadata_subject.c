@@ -69,6 +69,21 @@ const struct metadata_schema *metadata_last_schema(const struct metadata_subject
 	return s->schema_cnt ? s->schemas[s->schema_cnt - 1] : NULL;
 }
 
+static uint32_t hash_id(uint32_t id)
+{
+	return (uint32_t)hash_xxh3(&id, sizeof(id));
+}
+
+void metadata_list_with_id(const struct metadata *md, uint32_t id, struct buf *out)
+{
+	TABLE_FOREACH(pos, &md->schemas_by_id, hash_id(id)) {
+		const struct metadata_schema *m = CONTAINER_OF(pos, struct metadata_schema, by_id);
+
+		if (m->id == id)
+			buf_put(out, &m, sizeof(struct metadata_schema *));
+	}
+}
+
 static const struct metadata_schema *find_schema(const struct metadata_subject *s, uint32_t version)
 {
 	const struct metadata_schema *schema = metadata_schema_from(s, version);
@@ -111,6 +126,7 @@ void metadata_free_subjects(struct metadata *md)
 	for (uint32_t i = 0; i < md->subjects.cnt; i++)
 		free_subject(subject_of(md->subjects.entries[i]));
 	catalog_fini(&md->subjects);
+	hash_table_fini(&md->schemas_by_id);
 	for (uint32_t i = 0; i < md->deleted_cnt; i++)
 		release(md->deleted[i].schema);
 	free(md->deleted);
@@ -382,10 +398,13 @@ static void free_schema(struct metadata *md, struct metadata_schema *schema)
 }
 
 /* Takes ownership of the schema, and adds it as the subject's latest version. */
-static void add_schema(struct metadata_subject *s, struct metadata_schema *schema)
+static void add_schema(struct metadata *md, struct metadata_subject *s,
+		       struct metadata_schema *schema)
 {
 	s->schemas = fund_realloc(s->schemas, s->schema_cnt + 1, sizeof(struct metadata_schema *));
 	s->schemas[s->schema_cnt++] = schema;
+	schema->subject = s;
+	hash_table_add(&md->schemas_by_id, &schema->by_id, hash_id(schema->id));
 }
 
 static void put_schema(struct metadata *md, struct metadata_subject *s,
@@ -400,7 +419,7 @@ static void put_schema(struct metadata *md, struct metadata_subject *s,
 	if (find_schema(s, cmd->schema_version))
 		return;
 	head.id = id_of(md, cmd);
-	add_schema(s, new_schema(md, &head, cmd->schema));
+	add_schema(md, s, new_schema(md, &head, cmd->schema));
 	if (metadata_kind_has_references(cmd->kind))
 		metadata_extend_schema(md, s->schemas[s->schema_cnt - 1], cmd->references,
 				       cmd->references_len);
@@ -408,11 +427,14 @@ static void put_schema(struct metadata *md, struct metadata_subject *s,
 }
 
 /* Removes a version from its subject. The caller owns it. */
-static struct metadata_schema *take_schema(struct metadata_subject *s, uint32_t version)
+static struct metadata_schema *take_schema(struct metadata *md, struct metadata_subject *s,
+					   uint32_t version)
 {
 	uint32_t idx = schema_idx(s, version);
 	struct metadata_schema *schema = s->schemas[idx];
 
+	hash_table_remove(&md->schemas_by_id, &schema->by_id);
+	schema->subject = NULL;
 	s->schema_cnt--;
 	memmove(s->schemas + idx, s->schemas + idx + 1,
 		(s->schema_cnt - idx) * sizeof(struct metadata_schema *));
@@ -440,7 +462,7 @@ static void soft_delete(struct metadata *md, struct metadata_subject *s, uint32_
 				      .uid = s->uid,
 				      .gid = s->gid,
 				      .mode = s->mode,
-				      .schema = take_schema(s, version) };
+				      .schema = take_schema(md, s, version) };
 
 	memcpy(d.subject, s->name, sizeof(d.subject));
 	/* Registering and deleting the same version repeatedly must not use up the space. */
@@ -500,7 +522,7 @@ void metadata_move_subject(struct metadata *md, const struct metadata_cmd *cmd)
 	else if (metadata_kind_has_schema(cmd->kind))
 		put_schema(md, s, cmd);
 	else if (cmd->kind == METADATA_SCHEMA_DELETE)
-		free_schema(md, take_schema(s, cmd->schema_version));
+		free_schema(md, take_schema(md, s, cmd->schema_version));
 	else if (cmd->kind == METADATA_SCHEMA_SOFT_DELETE)
 		soft_delete(md, s, cmd->schema_version);
 	if (cmd->kind != METADATA_SUBJECT_DELETE) {
@@ -611,7 +633,7 @@ static int get_subject(struct cursor *c, struct metadata *md)
 
 		if (!schema)
 			return -EBADMSG;
-		add_schema(s, schema);
+		add_schema(md, s, schema);
 	}
 	return 0;
 }

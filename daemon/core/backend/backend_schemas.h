@@ -94,6 +94,9 @@ int be_schema_delete(struct host *host, uint32_t uid, const char *subject, uint3
  * the name and permissions that its subject had. */
 bool be_schema_deleted_from(struct host *host, uint64_t serial, struct be_subject *ret_subject,
 			    struct be_schema *ret);
+/* The lines of cluster/schemas that have this subject, or this id. */
+int be_schema_subject_text(struct host *host, const char *subject, struct buf *out);
+int be_schema_id_text(struct host *host, uint32_t id, struct buf *out);
 /* One line for each soft-deleted version. */
 int be_schema_deleted_text(struct host *host, struct buf *out);
 /* Permanently deletes a soft-deleted version. */

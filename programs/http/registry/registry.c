@@ -13,6 +13,8 @@
 /* The pairs of key and value in one search by metadata. */
 #define PROPERTY_CNT_MAX 32U
 
+typedef bool list_reader(struct request *q, struct buf *list);
+
 const struct registry_format registry_formats[] = {
 	{ "json", "JSON" }, { "protobuf", "PROTOBUF" }, { "avro", "AVRO" }, { NULL, NULL }
 };
@@ -98,6 +100,31 @@ bool registry_read_live(struct request *q, struct buf *list)
 	       registry_refuse(q, 0);
 }
 
+/* A broker of 0.4.0 has only the complete list, and so has any broker for an invalid ID. */
+static bool read_selected(struct request *q, const char *field, struct buf *list)
+{
+	struct refusal r = { 0 };
+
+	if (!is_current(q))
+		return registry_refuse(q, 0);
+	if (mount_read(&q->http->mount, list, &r, "schemas/@%s=%s", field, q->name))
+		return true;
+	if (r.err == ENOENT || r.err == ENAMETOOLONG || r.err == ENOTDIR)
+		return registry_read_live(q, list);
+	q->refusal = r;
+	return registry_refuse(q, 0);
+}
+
+bool registry_read_subject(struct request *q, struct buf *list)
+{
+	return read_selected(q, "of", list);
+}
+
+static bool read_id(struct request *q, struct buf *list)
+{
+	return read_selected(q, "id", list);
+}
+
 /* Orders by subject and version. If a version number was reused, its live or newest use is
  * first. */
 static int compare(const void *a, const void *b)
@@ -134,14 +161,19 @@ static bool sort_list(struct request *q, struct buf *list)
 }
 
 /* Lists the versions that the request asks for, ordered by subject and version. */
-static bool read_list(struct request *q, struct buf *list)
+static bool read_list(struct request *q, list_reader *read_live, struct buf *list)
 {
 	bool is_only = registry_is_set(q, "deletedOnly");
 
-	if (!is_only && !registry_read_live(q, list))
+	if (!is_only && !read_live(q, list))
 		return false;
 	return (!is_only && !registry_is_set(q, "deleted")) ||
 	       (registry_read_deleted(q, list) && sort_list(q, list));
+}
+
+static bool read_versions(struct request *q, struct buf *list)
+{
+	return read_list(q, registry_read_subject, list);
 }
 
 /* Parses a version number, or "latest", which clients also send as -1. */
@@ -160,15 +192,14 @@ static bool take_version(struct request *q, const char *text, uint64_t *ret)
 	return registry_refuse(q, REGISTRY_BAD_VERSION);
 }
 
-static bool find_version(struct request *q, const char *version,
-			 bool (*read_versions)(struct request *, struct buf *), struct buf *list,
-			 struct registered *ret)
+static bool find_version(struct request *q, const char *version, list_reader *reader,
+			 struct buf *list, struct registered *ret)
 {
 	struct registered s, last = { 0 };
 	uint64_t wanted;
 	size_t pos = 0;
 
-	if (!take_version(q, version, &wanted) || !read_versions(q, list))
+	if (!take_version(q, version, &wanted) || !reader(q, list))
 		return false;
 	while (registry_next(list, &pos, &s)) {
 		if (!registry_is_of(&s, q->name) || s.version == last.version)
@@ -195,7 +226,8 @@ bool registry_find(struct request *q, const char *version, struct buf *list, str
 
 static bool read_all(struct request *q, struct buf *list)
 {
-	return registry_read_live(q, list) && registry_read_deleted(q, list) && sort_list(q, list);
+	return registry_read_subject(q, list) && registry_read_deleted(q, list) &&
+	       sort_list(q, list);
 }
 
 bool registry_find_any(struct request *q, const char *version, struct buf *list,
@@ -376,7 +408,7 @@ bool call_subject_list(struct request *q, struct answer *a)
 	struct buf list = { 0 };
 	struct registered s;
 	struct page page;
-	bool good = page_open(q, &page, &a->body) && read_list(q, &list);
+	bool good = page_open(q, &page, &a->body) && read_list(q, registry_read_live, &list);
 
 	for (size_t pos = 0; good && registry_next(&list, &pos, &s); last = s.subject)
 		if (word_compare(s.subject, last) && has_prefix(q, s.subject) &&
@@ -393,8 +425,8 @@ bool call_version_list(struct request *q, struct answer *a)
 	struct registered s;
 	uint64_t last = 0;
 	struct page page;
-	bool good =
-		page_open(q, &page, &a->body) && find_version(q, "latest", read_list, &list, &s);
+	bool good = page_open(q, &page, &a->body) &&
+		    find_version(q, "latest", read_versions, &list, &s);
 
 	for (size_t pos = 0; good && registry_next(&list, &pos, &s);) {
 		if (!registry_is_of(&s, q->name) || s.version == last)
@@ -415,7 +447,7 @@ bool call_schema_list(struct request *q, struct answer *a)
 	struct buf list = { 0 }, one = { 0 };
 	struct registered s, next;
 	struct page page;
-	bool good = page_open(q, &page, &a->body) && read_list(q, &list);
+	bool good = page_open(q, &page, &a->body) && read_list(q, registry_read_live, &list);
 
 	for (size_t pos = 0; good && page.left && registry_next(&list, &pos, &s);) {
 		size_t ahead = pos;
@@ -484,7 +516,7 @@ static bool respond_version(struct request *q, struct answer *a, bool is_raw)
 {
 	struct buf list = { 0 };
 	struct registered s;
-	bool good = find_version(q, q->more, read_list, &list, &s) &&
+	bool good = find_version(q, q->more, read_versions, &list, &s) &&
 		    (is_raw ? respond_text(q, &s, a) : registry_put(q, &s, &a->body));
 
 	buf_fini(&list);
@@ -543,7 +575,7 @@ bool call_version_by_metadata(struct request *q, struct answer *a)
 		refuse_http(&q->refusal, 422, "a search is limited to %u keys", PROPERTY_CNT_MAX);
 		return registry_refuse(q, 0);
 	}
-	good = find_version(q, "latest", read_list, &list, &s);
+	good = find_version(q, "latest", read_versions, &list, &s);
 	for (size_t pos = 0; good && registry_next(&list, &pos, &s);) {
 		if (!s.has_contract || !registry_is_of(&s, q->name) || s.version == found.version)
 			continue;
@@ -614,7 +646,7 @@ static bool respond_id(struct request *q, struct answer *a, bool is_raw)
 {
 	struct buf live = { 0 }, deleted = { 0 };
 	bool good =
-		registry_read_live(q, &live) &&
+		read_id(q, &live) &&
 		(respond_listed(q, &live, a, is_raw) ||
 		 (registry_read_deleted(q, &deleted) && respond_listed(q, &deleted, a, is_raw)));
 
@@ -640,7 +672,7 @@ static bool respond_users(struct request *q, struct answer *a, bool with_version
 	struct buf list = { 0 };
 	struct registered s;
 	struct page page;
-	bool good = page_open(q, &page, &a->body) && read_list(q, &list);
+	bool good = page_open(q, &page, &a->body) && read_list(q, read_id, &list);
 
 	for (size_t pos = 0; good && find_id(q, &list, &pos, &s); last = s.subject) {
 		if ((!with_versions && !word_compare(s.subject, last)) ||

@@ -48,6 +48,8 @@ struct registered {
 bool registry_is_set(const struct request *q, const char *name);
 /* Appends the lines of the live versions. */
 bool registry_read_live(struct request *q, struct buf *list);
+/* Appends those of the subject in the path, and possibly others. */
+bool registry_read_subject(struct request *q, struct buf *list);
 /* Appends the lines of the soft-deleted versions, oldest deletion first. */
 bool registry_read_deleted(struct request *q, struct buf *list);
 /* Parses the line at *pos and advances *pos. Returns false at the end. */

@@ -17,7 +17,7 @@
 static bool find_last(struct request *q, uint64_t *ret)
 {
 	struct buf list = { 0 };
-	bool good = registry_read_live(q, &list);
+	bool good = registry_read_subject(q, &list);
 	struct registered s;
 
 	*ret = 0;
