@@ -141,7 +141,8 @@ void fs_attr_size(struct stat *st, uint64_t size)
 	st->st_blocks = (st->st_size + 511) / 512;
 }
 
-void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *ret)
+static void get_attr(struct fs *fs, const struct where *w, uint32_t uid, bool renders_text,
+		     struct stat *ret)
 {
 	struct stat st = { .st_ino = node_ino(w), .st_nlink = 1, .st_blksize = 128 * 1024 };
 
@@ -166,9 +167,23 @@ void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *re
 			st.st_size = 0;
 	} else if (!node_appends(w->kind) && w->kind != NODE_STREAM &&
 		   w->kind != NODE_GROUP_KAFKA && w->kind != NODE_GROUP_LIST) {
-		fs_attr_size(&st, text_len(fs, w, uid));
+		fs_attr_size(&st, renders_text ? text_len(fs, w, uid) : 0);
 		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS || node_is_gathered(w->kind))
 			set_ms(&st.st_mtim, be_now_ms(fs->host));
 	}
 	*ret = st;
+}
+
+void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *ret)
+{
+	get_attr(fs, w, uid, true, ret);
+}
+
+void fs_attr_for(struct fs_req *req, const struct where *w, struct stat *ret)
+{
+	/* Each `>> cluster/acls` would otherwise print all rules. stat() follows its lookup with a
+	 * GETATTR, and a reader treats the file like any other without a size. */
+	const bool is_deferred = req->in.op == FS_LOOKUP && text_len_is_outdated(req->fs, w->kind);
+
+	get_attr(req->fs, w, req->caller.uid, !req->in.ignores_size && !is_deferred, ret);
 }

@@ -178,6 +178,8 @@ void fs_fini(struct fs *fs);
 
 /* attr.c, ops_name.c */
 void fs_attr(struct fs *fs, const struct where *w, uint32_t uid, struct stat *ret);
+/* The same for a LOOKUP or a GETATTR. Renders no text for a size that the caller does not use. */
+void fs_attr_for(struct fs_req *req, const struct where *w, struct stat *ret);
 /* Sets only the owner, the group, the mode and the times. */
 void fs_attr_owner(struct fs *fs, const struct where *w, struct stat *st);
 void fs_attr_size(struct stat *st, uint64_t size);

@@ -214,7 +214,7 @@ void op_lookup(struct fs_req *req, const struct where *dir)
 		return;
 	}
 	watch_on_lookup(req, id, &w);
-	fs_attr(fs, &w, req->caller.uid, &st);
+	fs_attr_for(req, &w, &st);
 	inode_size_adjust(req, &w, &st);
 	fs_reply_entry(req, id, &st);
 }
@@ -256,7 +256,7 @@ void op_getattr(struct fs_req *req, const struct where *w)
 		reader_on_seek_end(fs, fh);
 	else if (range ? range_waits_for_end(req, range) : range_waits_for_followers(req, w->node))
 		return;
-	fs_attr(fs, w, req->caller.uid, &st);
+	fs_attr_for(req, w, &st);
 	if (range)
 		fs_attr_size(&st, range_size(range));
 	if (path_size_replies(req, w, &st))

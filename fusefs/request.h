@@ -114,6 +114,7 @@ struct fs_args {
 	uint64_t node, fh, pos, new_dir, poll_key;
 	uint64_t owner; /* of locks: it identifies the caller's table of descriptors */
 	uint32_t size, flags, write_flags, mode, uid, gid;
+	bool ignores_size; /* a LOOKUP or GETATTR whose caller is about to read the whole file */
 	struct fs_lock lock;
 	const char *name, *new_name;
 	struct word data;

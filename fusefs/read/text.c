@@ -351,9 +351,15 @@ void text_read(struct file_read *rd)
 /* tar saves only as many bytes as stat() reports. */
 static uint64_t access_len(struct fs *fs, unsigned table)
 {
+bool text_len_is_outdated(const struct fs *fs, enum node_kind kind)
+{
+	return node_is_access(kind) &&
+	       fs->access_sizes[kind - NODE_USERS].generation != fs->access_generation;
+}
+
 	struct buf text = { 0 };
 
-	if (fs->access_sizes[table].generation != fs->access_generation) {
+	if (text_len_is_outdated(fs, NODE_USERS + table)) {
 		be_access_print(fs->host, table, &text);
 		fs->access_sizes[table].generation = buf_err(&text) ? 0 : fs->access_generation;
 		fs->access_sizes[table].len = text.len;

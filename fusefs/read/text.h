@@ -25,6 +25,8 @@ struct text {
 
 /* The length that stat shows. */
 uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid);
+/* Whether it is a table of users, ACLs or quotas that text_len() would have to print. */
+bool text_len_is_outdated(const struct fs *fs, enum node_kind kind);
 
 /* As in struct file_ops. */
 MUST_CHECK int text_open(struct fs *fs, struct handle *h, const struct where *w,

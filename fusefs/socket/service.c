@@ -50,6 +50,7 @@ void client_ask(struct client *c, struct fs_args in, client_step *next)
 	PRE(!c->next && c->is_busy && !c->req.use_cnt);
 	in.who = (struct fs_who){ uid_of(c), c->caller.who.gid, c->caller.tid };
 	in.id = c->req.in.id + 1;
+	in.ignores_size = c->q.op == FILES_GET;
 	in.node = in.node ?: in.name ? c->dir.id : c->node.id;
 	fs_req_init(&c->req, &c->fs->socket_files->transport, &in);
 	c->next = next;

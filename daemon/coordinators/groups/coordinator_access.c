@@ -142,6 +142,8 @@ void access_on_topic(struct coordinator *c, struct coord_group *g, const struct 
 
 void access_on_rules(struct coordinator *c, struct coord_group *g)
 {
+	if (list_is_empty(&g->members) && !g->kafka.roster.cnt)
+		return;
 	LIST_FOREACH_SAFE(pos, tmp, &g->members) {
 		struct be_member *m = LIST_ENTRY(pos, struct be_member, link);
 
