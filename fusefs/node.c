@@ -382,6 +382,8 @@ static const char *fixed_path(enum node_kind kind)
 {
 	if (kind == NODE_SUBJECT || kind == NODE_SCHEMA || kind == NODE_SUBJECT_CONFIG)
 		kind = NODE_SCHEMAS;
+	if (kind == NODE_GROUP_SHARDS)
+		kind = NODE_CLUSTER;
 	for (const struct fixed_node *f = fixed_nodes; f->path; f++) {
 		if (f->kind == kind)
 			return f->path;

@@ -106,7 +106,8 @@ enum node_kind {
 	NODE_KEYS,	 /* topics/T/keys, by the topic's serial */
 	NODE_KEY_DIR,	 /* keys/key_dir.h */
 	NODE_SETTINGS,	 /* a fixed file */
-	NODE_GROUP_LIST, /* the file of lib/protocol/group_list.h */
+	NODE_GROUP_LIST, /* the two files of lib/protocol/group_list.h */
+	NODE_GROUP_SHARDS,
 };
 static_assert(NODE_DIR_END <= NODE_DATA, "directories and files have separate kinds");
 

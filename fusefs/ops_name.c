@@ -25,6 +25,7 @@
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"
+#include "lib/protocol/group_list.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -108,6 +109,9 @@ static int look_up(struct fs *fs, struct fs_req *req, const struct where *dir, c
 			return 0;
 		}
 	}
+	if (dir->kind == NODE_CLUSTER && !strcmp(name, GROUP_SHARDS_FILE))
+		return node_new(fs, &(struct where){ .kind = NODE_GROUP_SHARDS }, NULL, name,
+				ret_id);
 	if (dir->kind == NODE_TOPICS) {
 		t = host_topic_find(fs->host, name);
 		if (!t)

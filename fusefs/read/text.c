@@ -4,6 +4,7 @@
  */
 #include "fusefs/read/text.h"
 #include "daemon/core/backend/backend_access.h"
+#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -149,6 +150,8 @@ static int fill_all(struct fs *fs, const struct where *w, const struct be_caller
 	case NODE_ERRORS:
 		*ret_seq = errors_text_since(fs->errors, *ret_seq, c->uid, c->uid == 0, out);
 		return buf_err(out);
+	case NODE_GROUP_SHARDS:
+		return be_group_shards(fs->host, c, out);
 	case NODE_STATS:
 		return be_stats_print(fs->host, out);
 	case NODE_HEALTH:
@@ -348,15 +351,15 @@ void text_read(struct file_read *rd)
 	fs_reply_buf(rd->req, len ? t->buf.data + pos : NULL, len);
 }
 
-/* tar saves only as many bytes as stat() reports. */
-static uint64_t access_len(struct fs *fs, unsigned table)
-{
 bool text_len_is_outdated(const struct fs *fs, enum node_kind kind)
 {
 	return node_is_access(kind) &&
 	       fs->access_sizes[kind - NODE_USERS].generation != fs->access_generation;
 }
 
+/* tar saves only as many bytes as stat() reports. */
+static uint64_t access_len(struct fs *fs, unsigned table)
+{
 	struct buf text = { 0 };
 
 	if (text_len_is_outdated(fs, NODE_USERS + table)) {
@@ -379,7 +382,7 @@ uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
 	/* Made anew at each look: like the files of /proc, metrics has no size. Nor have others as
 	 * long as logs are to be opened for them. */
 	if (w->kind == NODE_METRICS || w->kind == NODE_USAGE || w->kind == NODE_VERIFIERS ||
-	    node_is_gathered(w->kind) || node_is_link_file(w->kind))
+	    w->kind == NODE_GROUP_SHARDS || node_is_gathered(w->kind) || node_is_link_file(w->kind))
 		return 0;
 	buf_init(&text);
 	len = fill(fs, w, &c, &text, &seq, NULL) ? 0 : text.len;

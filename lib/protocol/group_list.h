@@ -1,15 +1,20 @@
 /*
- * The unlisted files groups/G/list and groups/G/list@TOPIC summarize all groups that have the same
- * coordinator as G. The HTTP gateway thus reads one file per broker instead of two per group.
+ * Two unlisted files let the HTTP gateway list groups with one read per broker. Both start with the
+ * number of the coordinator's shards, and name only groups whose files the reader may read.
  *
- * There is one line per group, sorted by name:
+ * cluster/group-shards names one group for each shard that has any:
  *
+ *   COUNT
+ *   SHARD NAME
+ *
+ * groups/G/list and groups/G/list@TOPIC come from G's coordinator. They cover all shards that this
+ * broker has, and then its groups, or only those that consume TOPIC:
+ *
+ *   COUNT SHARD SHARD ...
  *   NAME/SUMMARY
  *
  * A name cannot contain a slash. SUMMARY is the JSON object that GET /consumer-groups returns for
- * the group. It is empty if the reader may not read the group's files, or if the group does not
- * consume TOPIC. Quarantined groups have no line, nor have the groups that are hidden from a login.
- * To find out about a group without a line, read the file in its own directory.
+ * the group. It is empty for a quarantined group, whose topics are unknown.
  */
 #ifndef TOPICFS_PROTOCOL_GROUP_LIST_H
 #define TOPICFS_PROTOCOL_GROUP_LIST_H
@@ -17,6 +22,7 @@
 #include "lib/protocol/lag.h"
 
 #define GROUP_LIST_FILE "list"
+#define GROUP_SHARDS_FILE "group-shards"
 
 struct group_summary {
 	struct word name, state;

@@ -2,69 +2,75 @@
  * Lists the consumer groups of the cluster, or those of one topic.
  *
  * The file `list` of a group summarizes all groups of its coordinator (lib/protocol/group_list.h).
- * The gateway walks the names in groups/, and reads that file for each group that no earlier file
- * has covered. That takes one read per broker, and a group whose coordinator changes meanwhile is
- * neither missed nor listed twice.
+ * The gateway gets the name of one group in each shard, and reads that file for each shard that no
+ * earlier file has covered. That takes one read per broker. If a shard moves meanwhile, its groups
+ * are not missed, and sorting removes their duplicates.
+ *
+ * If that fails, the gateway reads the files of each group. That is necessary with a broker of
+ * 0.4.0, or if one of the named groups is quarantined or has just been deleted.
  */
 #include "programs/client/text.h"
 #include "programs/http/calls.h"
 
-#include "lib/base/array.h"
+#include "lib/base/sort.h"
+#include "lib/base/word_parse.h"
 #include "lib/protocol/group_list.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <unistd.h>
-
-struct entry {
-	struct word name;
-	bool is_covered;
-	size_t begin, len; /* of its summary in `summaries` */
-};
 
 struct listing {
 	struct request *q;
 	const char *topic; /* NULL for all topics */
-	struct entry *entries;
-	size_t cnt;
-	struct buf summaries, unreadable;
-	bool has_old_broker;
+	struct buf lines;  /* NAME/SUMMARY */
 };
 
-static int compare_names(struct word a, struct word b)
+/* ---- One read per broker ---- */
+
+static uint64_t take_number(struct word *line)
 {
-	return memcmp(a.text, b.text, MIN(a.len, b.len)) ?: (a.len > b.len) - (a.len < b.len);
+	return word_uint(word_take_item(line, ' '));
 }
 
-static void cover(struct listing *l, struct word name, struct word summary)
-{
-	size_t i = ARRAY_SEARCH(k, 0, l->cnt, compare_names(l->entries[k].name, name) < 0);
-
-	if (i == l->cnt || l->entries[i].is_covered || compare_names(l->entries[i].name, name))
-		return;
-	l->entries[i] = (struct entry){ l->entries[i].name, true, l->summaries.len, summary.len };
-	buf_put(&l->summaries, summary.text, summary.len);
-}
-
-static bool read_list(struct listing *l, struct word group, struct refusal *r)
+static bool read_list(struct listing *l, struct word group, uint64_t shard_cnt, bool *is_covered,
+		      struct refusal *r)
 {
 	struct buf text = { 0 };
+	struct word shards;
+	size_t pos = 0;
 	bool good = mount_read(&l->q->http->mount, &text, r, "groups/%.*s/" GROUP_LIST_FILE "%s%s",
-			       (int)group.len, group.text, l->topic ? "@" : "", l->topic ?: "");
-	struct word line;
+			       (int)group.len, group.text, l->topic ? "@" : "", l->topic ?: "") &&
+		    text_line(&text, &pos, &shards) && take_number(&shards) == shard_cnt;
 
-	for (size_t pos = 0; good && text_line(&text, &pos, &line);) {
-		const char *slash = memchr(line.text, '/', line.len);
-		size_t len = slash ? (size_t)(slash - line.text) : 0;
-
-		if (slash)
-			cover(l, (struct word){ line.text, len },
-			      (struct word){ slash + 1, line.len - len - 1 });
-	}
+	while (good && shards.len)
+		is_covered[take_number(&shards) % shard_cnt] = true;
+	if (good)
+		buf_put(&l->lines, text.data + pos, text.len - pos);
 	buf_fini(&text);
 	return good;
 }
 
-/* ---- ONLY FOR AN UPGRADE FROM 0.4.0, whose brokers have no `list` ---- */
+/* Returns false without an error if the groups were spread over more shards meanwhile. */
+static bool read_lists(struct listing *l, struct refusal *r)
+{
+	struct buf text = { 0 };
+	struct word line;
+	size_t pos = 0;
+	bool good = mount_read(&l->q->http->mount, &text, r, "cluster/" GROUP_SHARDS_FILE) &&
+		    text_line(&text, &pos, &line);
+	const uint64_t shard_cnt = good ? word_uint(line) : 0;
+	bool *is_covered = shard_cnt ? calloc(shard_cnt, sizeof(*is_covered)) : NULL;
+
+	for (good = is_covered; good && text_line(&text, &pos, &line);)
+		if (!is_covered[take_number(&line) % shard_cnt])
+			good = read_list(l, line, shard_cnt, is_covered, r);
+	free(is_covered);
+	buf_fini(&text);
+	return good;
+}
+
+/* ---- Two reads per group ---- */
 
 static void take_problems(struct scan *s, struct buf *out)
 {
@@ -97,95 +103,107 @@ static void take_state(const struct buf *state, struct group_summary *sum)
 	}
 }
 
-static bool read_own_files(struct listing *l, struct entry *e, struct refusal *r)
+/* A quarantined group fails with EIO, and is only named so that it does not hide others. */
+static void read_own_files(struct listing *l, struct word name, struct refusal *r)
 {
 	const struct mount *m = &l->q->http->mount;
-	struct group_summary sum = { .name = e->name, .state = word_of("") };
+	struct group_summary sum = { .name = name, .state = word_of("") };
 	struct buf state = { 0 }, lag = { 0 };
-	const int len = (int)e->name.len;
+	const int len = (int)name.len;
 
-	if (mount_read(m, &lag, r, "groups/%.*s/lag", len, e->name.text) &&
+	if (mount_read(m, &lag, r, "groups/%.*s/lag", len, name.text) &&
 	    (lag_sum_up(&lag, l->topic, &sum.lag) || !l->topic) &&
-	    mount_read(m, &state, r, "groups/%.*s/state", len, e->name.text)) {
+	    mount_read(m, &state, r, "groups/%.*s/state", len, name.text)) {
 		take_state(&state, &sum);
-		e->begin = l->summaries.len;
-		group_summary_put(&sum, &l->summaries);
-		e->len = l->summaries.len - e->begin;
+		buf_printf(&l->lines, "%.*s/", len, name.text);
+		group_summary_put(&sum, &l->lines);
+		buf_put_u8(&l->lines, '\n');
+	} else if (r->err == EIO) {
+		buf_printf(&l->lines, "%.*s/\n", len, name.text);
 	}
 	buf_fini(&sum.problems);
 	buf_fini(&state);
 	buf_fini(&lag);
+}
+
+static bool read_each_group(struct listing *l, struct refusal *r)
+{
+	const struct mount *m = &l->q->http->mount;
+	struct buf names = { 0 };
+	struct word name;
+
+	*r = (struct refusal){ 0 };
+	buf_reset(&l->lines);
+	mount_list(m, &names, r, "groups");
+	for (size_t pos = 0; !r->status && text_line(&names, &pos, &name);) {
+		if (l->q->user && mount_hides(m, "groups", name))
+			continue;
+		read_own_files(l, name, r);
+		/* A group may have been deleted since the listing. */
+		if (r->err == EIO || r->err == ENOENT || r->err == ESTALE || r->err == EACCES)
+			*r = (struct refusal){ 0 };
+	}
+	buf_fini(&names);
 	return !r->status;
 }
 
 /* ---- The response ---- */
 
-/* Finds the summary of a group, and of others on the way. A group may have been deleted since the
- * listing. A quarantined group fails with EIO, and is only named so that it does not hide others.
- */
-static bool ask_about(struct listing *l, struct entry *e)
-{
-	struct refusal r = { 0 };
+struct entry {
+	struct word name, summary;
+};
 
-	if (l->q->user && mount_hides(&l->q->http->mount, "groups", e->name))
-		return true;
-	if (!l->has_old_broker && read_list(l, e->name, &r))
-		return true;
-	if (l->has_old_broker || r.err == ENOENT) {
-		r = (struct refusal){ 0 };
-		l->has_old_broker |= read_own_files(l, e, &r);
-	}
-	if (r.err == EHOSTUNREACH)
-		return refuse(&l->q->refusal, r.err, "the group coordinator is unavailable");
-	if (r.err == EIO) {
-		buf_put_str(&l->unreadable, l->unreadable.len ? "," : "],\"unreadable\":[");
-		word_put(e->name, &l->unreadable);
-	} else if (r.status && r.err != ENOENT && r.err != ESTALE && r.err != EACCES) {
-		l->q->refusal = r;
-		return false;
-	}
-	return true;
+static int order_entries(const void *a, const void *b)
+{
+	return word_compare(((const struct entry *)a)->name, ((const struct entry *)b)->name);
 }
 
-static bool put_groups(struct listing *l, struct buf *out)
+static void put_groups(const struct buf *lines, struct buf *out)
 {
+	struct buf entries = { 0 }, unreadable = { 0 };
 	const char *separator = "";
+	const struct entry *v;
+	struct entry e;
 
-	buf_put_str(out, "{\"consumer_groups\":[");
-	for (struct entry *e = l->entries; e < l->entries + l->cnt; e++) {
-		if (!e->is_covered && !ask_about(l, e))
-			return false;
-		if (buf_err(&l->summaries) || buf_err(&l->unreadable))
-			return refuse(&l->q->refusal, ENOMEM, "out of memory");
-		if (!e->len)
-			continue;
-		buf_put_str(out, separator);
-		buf_put(out, l->summaries.data + e->begin, e->len);
-		separator = ",";
+	for (size_t pos = 0; text_line(lines, &pos, &e.summary);) {
+		e.name = word_take_item(&e.summary, '/');
+		buf_put(&entries, &e, sizeof(e));
 	}
-	buf_put(out, l->unreadable.data, l->unreadable.len);
+	buf_sort(&entries, sizeof(e), order_entries);
+	v = (const void *)entries.data;
+	buf_put_str(out, "{\"consumer_groups\":[");
+	for (size_t i = 0; i < entries.len / sizeof(e); i++) {
+		if (i && !order_entries(&v[i - 1], &v[i]))
+			continue;
+		if (v[i].summary.len) {
+			buf_put_str(out, separator);
+			buf_put(out, v[i].summary.text, v[i].summary.len);
+			separator = ",";
+		} else {
+			buf_put_str(&unreadable, unreadable.len ? "," : "],\"unreadable\":[");
+			word_put(v[i].name, &unreadable);
+		}
+	}
+	buf_put(out, unreadable.data, unreadable.len);
 	buf_put_str(out, "]}\n");
-	return true;
+	out->err = out->err ?: buf_err(lines) ?: buf_err(&entries) ?: buf_err(&unreadable);
+	buf_fini(&unreadable);
+	buf_fini(&entries);
 }
 
 static bool list_groups(struct request *q, const char *topic, struct answer *a)
 {
 	struct listing l = { .q = q, .topic = topic };
-	struct buf names = { 0 }, entries = { 0 };
-	bool good = mount_list(&q->http->mount, &names, &q->refusal, "groups");
-	struct entry e = { 0 };
+	struct refusal r = { 0 };
+	const bool good = read_lists(&l, &r) || (r.err != EHOSTUNREACH && read_each_group(&l, &r));
 
-	for (size_t pos = 0; good && text_line(&names, &pos, &e.name);)
-		buf_put(&entries, &e, sizeof(e));
-	if (buf_err(&entries))
-		good = refuse(&q->refusal, ENOMEM, "out of memory");
-	l.entries = (void *)entries.data;
-	l.cnt = entries.len / sizeof(e);
-	good = good && put_groups(&l, &a->body);
-	buf_fini(&l.summaries);
-	buf_fini(&l.unreadable);
-	buf_fini(&entries);
-	buf_fini(&names);
+	if (good)
+		put_groups(&l.lines, &a->body);
+	else if (r.err == EHOSTUNREACH)
+		refuse(&q->refusal, r.err, "the group coordinator is unavailable");
+	else
+		q->refusal = r;
+	buf_fini(&l.lines);
 	return good;
 }
 

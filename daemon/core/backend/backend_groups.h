@@ -93,9 +93,10 @@ int be_group_fsync(struct host *host, struct be_group *g, struct completion *tok
  * member, and requires c->tgid. Both omit the topics that are hidden from a login. */
 int be_group_text(struct host *host, enum be_text what, struct be_group *g,
 		  const struct be_caller *c, struct buf *out, struct be_why *why);
-/* Renders the file of lib/protocol/group_list.h, and fails like be_group_text(). */
+/* These two render the files of lib/protocol/group_list.h, and fail like be_group_text(). */
 int be_group_list(struct host *host, struct be_group *g, const char *topic,
 		  const struct be_caller *c, struct buf *out, struct be_why *why);
+int be_group_shards(struct host *host, const struct be_caller *c, struct buf *out);
 /* Fails with -EACCES if the caller is a login that may not describe the topic. */
 int be_group_check_shown(struct host *host, const struct be_caller *c, struct be_topic *t,
 			 struct be_why *why);

@@ -50,6 +50,10 @@ with Broker(), Web() as web:
         os.chmod(f"{MNT}/groups/{name}", mode)
     text = subprocess.run(["cat", f"{MNT}/groups/g3/list"], user=65534, group=65534,
                           extra_groups=[], check=True, capture_output=True, text=True).stdout
-    summaries = dict(line.split("/", 1) for line in text.splitlines())
-    assert_eq(["", "", ""], [summaries[name] for name in ("g0", "g1", "g2")])
+    summaries = dict(line.split("/", 1) for line in text.splitlines()[1:])
+    assert not {"g0", "g1", "g2"} & set(summaries), summaries
     assert_eq(1, json.loads(summaries["g3"])["lag"])
+    os.chmod(f"{MNT}/groups/both", 0o700)
+    assert_eq("1\n0 both2\n", subprocess.run(
+        ["cat", f"{MNT}/cluster/group-shards"], user=65534, group=65534, extra_groups=[],
+        check=True, capture_output=True, text=True).stdout)
