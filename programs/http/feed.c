@@ -40,6 +40,7 @@ static enum feed_got read_more(struct feed *f, struct refusal *r)
 	do
 		len = mount_file_read(f->file, &f->buf, f->read_bytes, r);
 	while (len == -EINTR);
+	f->is_drained = !len || len == -EAGAIN;
 	if (len > 0) {
 		if ((size_t)len == f->read_bytes)
 			f->read_bytes *= 4;
@@ -88,7 +89,7 @@ bool feed_is_disconnected(const struct refusal *r)
 	return r->err == ENOTCONN || r->err == ECONNABORTED;
 }
 
-enum wait_end feeds_wait(const struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
+enum wait_end feeds_wait(struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
 			 int64_t deadline_ms)
 {
 	struct pollfd few[8], *p = cnt + 2 > ARRAY_CNT(few) ? calloc(cnt + 2, sizeof(*p)) : few;
@@ -108,6 +109,8 @@ enum wait_end feeds_wait(const struct feed *feeds, unsigned cnt, int client_fd, 
 		if (ready <= 0)
 			continue;
 		end = p[0].revents || p[1].revents ? WAIT_GONE : WAIT_READY;
+		for (unsigned i = 0; i < cnt; i++)
+			feeds[i].is_drained &= !p[i + 2].revents;
 		break;
 	}
 	if (p != few)

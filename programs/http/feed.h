@@ -12,6 +12,7 @@ struct feed {
 	struct buf buf;
 	size_t pos;	   /* start of the unconsumed data in buf */
 	size_t read_bytes; /* size of the next read */
+	bool is_drained; /* the last read found nothing, and no wait has found it readable since */
 };
 
 enum feed_got { FEED_LINE, FEED_NOTHING, FEED_FAILED };
@@ -38,7 +39,7 @@ bool feed_is_disconnected(const struct refusal *r);
 enum wait_end { WAIT_READY, WAIT_TIMEOUT, WAIT_GONE /* disconnect or shutdown */ };
 
 /* Waits until one of the feeds, which have returned FEED_NOTHING or are closed, is readable. */
-enum wait_end feeds_wait(const struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
+enum wait_end feeds_wait(struct feed *feeds, unsigned cnt, int client_fd, int quit_fd,
 			 int64_t deadline_ms);
 
 #endif

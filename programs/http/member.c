@@ -25,11 +25,16 @@
 #define JOIN_MS 5000
 /* One request survives this many restarts of the broker. */
 #define RESUMES_MAX 16U
+/* A topic's status costs about as much as this many reads of a stream, and one more for each few of
+ * its lines. */
+#define FEW_STREAMS 4U
+#define STATUS_LINES_PER_READ 8U
 
 struct assigned {
 	uint32_t partition;
 	struct feed feed; /* closed while the partition is offline */
 	bool is_held;
+	bool was_drained; /* by an earlier request, so it may have records again */
 };
 
 struct member {
@@ -333,13 +338,13 @@ static bool is_offline(const struct mount *mount, const struct member *m, uint32
 
 /* Opens the stream where the member's last response ended, or at the group's position. */
 static bool open_assigned(const struct mount *mount, struct member *m, struct assigned *s,
-			  struct refusal *r)
+			  struct resets *resets, struct refusal *r)
 {
 	int64_t offset = offsets_get(&m->next, s->partition);
 	char name[64];
 
 	if (offset < 0 &&
-	    !committed_find_start(mount, m->group, m->topic, s->partition, &offset, r))
+	    !committed_find_start(mount, m->group, m->topic, s->partition, resets, &offset, r))
 		return is_offline(mount, m, s->partition, r);
 	snprintf(name, sizeof(name), "%u@%lld", s->partition, (long long)offset);
 	offsets_set(&m->next, s->partition, offset);
@@ -350,10 +355,13 @@ static bool open_assigned(const struct mount *mount, struct member *m, struct as
 /* Opens the partitions whose streams are closed, such as those that were offline. */
 static bool reopen_offline(const struct mount *mount, struct member *m, struct refusal *r)
 {
-	for (unsigned i = 0; i < m->cnt; i++)
-		if (!m->assignment[i].feed.file && !open_assigned(mount, m, &m->assignment[i], r))
-			return false;
-	return true;
+	struct resets resets = { 0 };
+	bool good = true;
+
+	for (struct assigned *s = m->assignment; good && s < m->assignment + m->cnt; s++)
+		good = s->feed.file || open_assigned(mount, m, s, &resets, r);
+	resets_fini(&resets);
+	return good;
 }
 
 /* Closes the streams, so that they are reopened at the group's positions. */
@@ -413,6 +421,7 @@ static bool apply_assignment(const struct mount *mount, struct member *m, const 
 {
 	struct assigned *assignment = calloc(cnt + 1, sizeof(*assignment)), *old = m->assignment;
 	unsigned old_cnt = m->cnt, at = 0;
+	struct resets resets = { 0 };
 	bool good = true;
 
 	if (!assignment)
@@ -422,7 +431,7 @@ static bool apply_assignment(const struct mount *mount, struct member *m, const 
 	for (unsigned i = 0; good && i < cnt; i++) {
 		assignment[i] = (struct assigned){ .partition = parts[i], .is_held = true };
 		good = move_assigned(old, old_cnt, &at, parts[i], &assignment[i]) ||
-		       open_assigned(mount, m, &assignment[i], r);
+		       open_assigned(mount, m, &assignment[i], &resets, r);
 		if (!good)
 			offsets_set(&m->next, parts[i], -1);
 		m->cnt += good;
@@ -432,6 +441,7 @@ static bool apply_assignment(const struct mount *mount, struct member *m, const 
 			offsets_set(&m->next, old[k].partition, -1);
 		feed_close(&old[k].feed);
 	}
+	resets_fini(&resets);
 	free(old);
 	return good;
 }
@@ -518,6 +528,38 @@ static bool take_generations(const struct mount *mount, struct member *m, struct
 
 /* ---- Records ---- */
 
+/* Finds the streams that have gained records since an earlier request has drained them. One read
+ * of the status saves a round trip for each partition that is still at its end. */
+static void find_new_records(const struct mount *mount, struct member *m)
+{
+	struct offsets ends = { 0 };
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < m->cnt; i++)
+		cnt += m->assignment[i].was_drained;
+	if (cnt > FEW_STREAMS + m->cnt / STATUS_LINES_PER_READ)
+		offsets_read_usable(&ends, mount, m->topic, "end", OFFSETS_NONE,
+				    &(struct refusal){ 0 });
+	for (struct assigned *s = m->assignment; s < m->assignment + m->cnt; s++) {
+		const int64_t end = offsets_get(&ends, s->partition);
+
+		if (s->was_drained && (end < 0 || end != offsets_get(&m->next, s->partition)))
+			s->feed.is_drained = false;
+		s->was_drained = false;
+	}
+	offsets_fini(&ends);
+}
+
+static enum feed_got next_line(const struct mount *mount, struct member *m, struct assigned *s,
+			       const char **ret_line, size_t *ret_len)
+{
+	if (s->was_drained)
+		find_new_records(mount, m);
+	if (!s->feed.file || s->feed.is_drained)
+		return FEED_NOTHING;
+	return feed_next(&s->feed, &m->deferred_error, ret_line, ret_len);
+}
+
 /* Appends one record from the next partition that has one. A stream error is deferred until a
  * response has no records, because records that were already read cannot be read again. */
 static enum feed_got take_record(const struct mount *mount, struct member *m, struct buf *out,
@@ -529,9 +571,7 @@ static enum feed_got take_record(const struct mount *mount, struct member *m, st
 
 	for (unsigned i = 0; i < m->cnt; i++) {
 		struct assigned *s = &m->assignment[m->turn % m->cnt];
-		enum feed_got got = s->feed.file
-					    ? feed_next(&s->feed, &m->deferred_error, &line, &len)
-					    : FEED_NOTHING;
+		enum feed_got got = next_line(mount, m, s, &line, &len);
 
 		if (got == FEED_FAILED && is_offline(mount, m, s->partition, &m->deferred_error)) {
 			feed_close(&s->feed);
@@ -570,6 +610,8 @@ static enum wait_end wait_more(struct request *q, struct member *m, int64_t dead
 	if (!m->has_generation)
 		deadline_ms = MAX(deadline_ms, clock_read_ms(CLOCK_MONOTONIC) + JOIN_MS);
 	end = feeds_wait(feeds, m->cnt + 1, request_socket(q), q->http->quit_fd, deadline_ms);
+	for (unsigned i = 0; i < m->cnt; i++)
+		m->assignment[i].feed.is_drained = feeds[i + 1].is_drained;
 	free(feeds);
 	return end;
 }
@@ -597,6 +639,8 @@ static bool take_records(struct request *q, struct member *m, uint64_t max, int6
 
 	if (!reopen_offline(mount, m, &q->refusal))
 		return false;
+	for (unsigned i = 0; i < m->cnt; i++)
+		m->assignment[i].was_drained = m->assignment[i].feed.is_drained;
 	buf_put_str(out, "{\"messages\":[");
 	while (!m->deferred_error.status && got != FEED_FAILED) {
 		if (!take_generations(mount, m, &q->refusal))

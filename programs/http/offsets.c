@@ -57,17 +57,15 @@ void offsets_put(const struct offsets *o, struct buf *out)
 }
 
 /* A stale start offset is harmless. A stale end offset would deliver old records as new. */
-static bool is_usable(struct word line, const char *what)
+static bool is_usable(struct word line, struct word state, const char *what)
 {
-	struct word state = text_status_state(line);
-
 	if (!state.len || word_is(state, "no-quorum"))
 		return true;
 	return !strcmp(what, "start") && !word_is(text_value(line, what), "-1");
 }
 
-bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, const char *what,
-		  int64_t needed, struct refusal *r)
+static bool read_status(struct offsets *o, const struct mount *m, const char *topic,
+			const char *what, int64_t needed, bool takes_stale, struct refusal *r)
 {
 	struct word line;
 	struct buf text;
@@ -80,14 +78,29 @@ bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, c
 		uint32_t number = (uint32_t)MIN(word_uint(text_value(line, "partition")),
 						PARTITION_CNT_MAX - 1);
 		struct word state = text_status_state(line);
+		const bool is_good = is_usable(line, state, what);
 
-		offsets_set(o, number, (int64_t)word_uint(text_value(line, what)));
-		if ((needed == OFFSETS_ALL || needed == number) && !is_usable(line, what))
+		offsets_set(o, number,
+			    is_good || takes_stale ? (int64_t)word_uint(text_value(line, what))
+						   : -1);
+		if ((needed == OFFSETS_ALL || needed == number) && !is_good)
 			good = refuse(r, EHOSTUNREACH, "partition %u of \"%s\" is %.*s", number,
 				      topic, (int)state.len, state.text);
 	}
 	buf_fini(&text);
 	return good;
+}
+
+bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, const char *what,
+		  int64_t needed, struct refusal *r)
+{
+	return read_status(o, m, topic, what, needed, true, r);
+}
+
+bool offsets_read_usable(struct offsets *o, const struct mount *m, const char *topic,
+			 const char *what, int64_t needed, struct refusal *r)
+{
+	return read_status(o, m, topic, what, needed, false, r);
 }
 
 /* The batch stream reports such records as an empty batch, which is cheaper than the status. */

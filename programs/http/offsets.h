@@ -23,6 +23,9 @@ enum { OFFSETS_ALL = -1, OFFSETS_NONE = -2 };
  * for the partition `needed`, which is a number, OFFSETS_ALL or OFFSETS_NONE. */
 bool offsets_read(struct offsets *o, const struct mount *m, const char *topic, const char *what,
 		  int64_t needed, struct refusal *r);
+/* The same, but an offset that may be out of date becomes unknown. */
+bool offsets_read_usable(struct offsets *o, const struct mount *m, const char *topic,
+			 const char *what, int64_t needed, struct refusal *r);
 /* Moves a partition's offset past the offsets without records at its end. */
 void offsets_skip_removed(struct offsets *o, const struct mount *m, const char *topic,
 			  uint32_t partition);
