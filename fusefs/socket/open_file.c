@@ -6,6 +6,7 @@
 #include "fusefs/groups/member_state.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/last_line.h"
+#include "fusefs/write/rdwr.h"
 #include "lib/protocol/stream.h"
 
 #include <fcntl.h>
@@ -186,12 +187,33 @@ static void on_queried(struct client *c)
 	client_finish(c, 0);
 }
 
+static void on_acknowledged(struct client *c)
+{
+	/* The write has succeeded, so its response must not get the error of this read. */
+	if (!c->err && take_data(c))
+		c->a.mode = FILES_HAS_READ;
+	else
+		buf_fini(&c->data);
+	client_finish(c, 0);
+}
+
+/* Only a separate read can report that acknowledgments were discarded. */
+static bool reads_acknowledgments(const struct client *c)
+{
+	const struct handle *h = client_handle(c);
+
+	return c->q.op == FILES_WRITE && c->q.size && !c->a.err && uses_position(c) && h &&
+	       h->ops->produces && h->rdwr && !h->rdwr->is_lost;
+}
+
 static void end_write(struct client *c)
 {
 	if (files_is_query(&c->q) && !c->a.err)
 		ask_read(c, c->q.size, on_queried);
 	else if (c->q.op == FILES_PUT)
 		open_file_close(c);
+	else if (reads_acknowledgments(c))
+		ask_read(c, c->q.size, on_acknowledged);
 	else
 		client_finish(c, 0);
 }

@@ -26,10 +26,10 @@ static void set_runnable(struct client *c)
 
 /* ---- Operations ---- */
 
-static uint32_t uid_of(const struct client *c)
+static uint32_t uid_of(const struct client *c, enum fs_op op)
 {
-	bool names_user = c->q.op == FILES_WRITE && c->q.flags & FILES_AS_UID && !c->is_gone &&
-			  c->stream->is_trusted;
+	bool names_user = op == FS_WRITE && c->q.op == FILES_WRITE && c->q.flags & FILES_AS_UID &&
+			  !c->is_gone && c->stream->is_trusted;
 
 	return names_user ? c->q.uid : c->caller.who.uid;
 }
@@ -48,7 +48,7 @@ static bool is_last_sync(const struct client *c)
 void client_ask(struct client *c, struct fs_args in, client_step *next)
 {
 	PRE(!c->next && c->is_busy && !c->req.use_cnt);
-	in.who = (struct fs_who){ uid_of(c), c->caller.who.gid, c->caller.tid };
+	in.who = (struct fs_who){ uid_of(c, in.op), c->caller.who.gid, c->caller.tid };
 	in.id = c->req.in.id + 1;
 	in.ignores_size = c->q.op == FILES_GET;
 	in.node = in.node ?: in.name ? c->dir.id : c->node.id;

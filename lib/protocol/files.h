@@ -53,6 +53,10 @@
  * file stays open, and the response has this `mode`.
  */
 #define FILES_STILL_OPEN 1U
+/* A FILES_WRITE with a `size` also reads up to `size` bytes of the file's acknowledgments, so that
+ * no reload can come between the two. The response has this `mode` if it has done so. Brokers of
+ * 0.4.0 only write. */
+#define FILES_HAS_READ 2U
 
 /* An ioctl on any file of a mount. It returns the caller's thread ID as /errors shows it, which is
  * 0 if the caller is outside the broker's PID namespace. Only release 0.4.0's gateways and commands

@@ -163,6 +163,9 @@ static bool refuse_call(struct mount_call *c, int err, struct refusal *r)
 
 	if (c->is_unreachable)
 		return refuse_unreachable(m, r, err);
+	if ((err == ENOTCONN || err == ECONNABORTED) && !files_is_change(&c->q) &&
+	    !files_is_query(&c->q))
+		return refuse(r, err, "lost the connection to the broker of %s", m->dir);
 	if (err == ENOTCONN || err == ECONNABORTED)
 		return refuse(r, err,
 			      "lost the connection to the broker of %s; the request may or may not "
@@ -457,6 +460,7 @@ bool mount_file_finish(struct mount_file *f, struct refusal *r)
 	shares_give_back(f->mount->files, f->uid, f->uid != 0);
 	buf_fini(&f->state);
 	buf_fini(&f->roaming.state);
+	buf_fini(&f->ahead);
 	free(f);
 	return good;
 }

@@ -140,9 +140,8 @@ ssize_t mount_file_read(struct mount_file *f, struct buf *out, size_t max, struc
 /* Returns the number of bytes written. Up to ATOMIC_WRITE_MAX bytes are written as a whole. */
 ssize_t mount_file_write(struct mount_file *f, const void *data, size_t len, uint64_t pos,
 			 struct refusal *r);
-/* Sends a read of up to max bytes along with the next write, which saves a round trip. That read
- * must not block if the write fails. Its result goes to the next call if that is a read, and is
- * lost otherwise. */
+/* Makes the next write also fetch up to max bytes of its acknowledgments, which saves a round trip.
+ * They go to the next call if that is a read of any size, and are lost otherwise. */
 void mount_file_read_ahead(struct mount_file *f, size_t max);
 /* A write counts against the quota of the user who opened the file, unless this names another. */
 void mount_file_write_as(struct mount_file *f, uint32_t uid);

@@ -11,8 +11,8 @@ struct mount_file {
 	uint32_t uid;		 /* whose share of the descriptors it takes; 0: it is not counted */
 	const struct user *user; /* whom the connection acts as; NULL: this process */
 	bool is_waiting;	 /* the response to FILES_WAIT has not been read */
-	bool is_reading;	 /* nor has that to a read which was sent with a write */
 	uint32_t read_size;	 /* see mount_file_read_ahead() */
+	struct buf ahead;	 /* what the last write has read */
 	bool is_broken;		 /* the connection has failed */
 	bool has_writer;	 /* see mount_file_write_as() */
 	uint32_t writer;

@@ -191,7 +191,7 @@ static void disconnect(struct mount_file *f)
 	if (f->fd >= 0)
 		close(f->fd);
 	f->fd = -1;
-	f->is_waiting = f->is_reading = false;
+	f->is_waiting = false;
 }
 
 static int get_connection(struct mount_call *c, struct mount_file *f)
@@ -226,15 +226,9 @@ static int send_request(const struct mount_file *f, struct files_request q, stru
 	prctl(PR_GET_NAME, q.name);
 	if (q.op == FILES_MKDIR || q.op == FILES_OPEN || q.op == FILES_PUT)
 		q.mode &= ~f->mount->umask;
-	files_put_request(frame, &q);
-	if (q.op == FILES_WRITE && f->read_size) {
-		q.op = FILES_READ;
-		q.flags = 0;
-		q.pos = FILES_POS_CURRENT;
+	if (q.op == FILES_WRITE)
 		q.size = f->read_size;
-		q.data.len = 0;
-		files_put_request(frame, &q);
-	}
+	files_put_request(frame, &q);
 	return buf_err(frame) ? -ENOMEM : send_all(f->fd, frame);
 }
 
@@ -244,18 +238,17 @@ static int exchange(struct mount_call *c, struct mount_file *f, struct files_req
 {
 	struct files_response a;
 	struct buf frame = { 0 };
-	const bool is_sent = f->is_reading && q.op == FILES_READ;
-	int r = is_sent ? 0 : send_request(f, q, &frame);
+	int r = send_request(f, q, &frame);
 
 	/* The request has ended the wait. */
-	if (!r && (f->is_waiting || (f->is_reading && !is_sent)))
+	if (!r && f->is_waiting)
 		r = receive_frame(f->fd, &frame);
 	if (!r)
 		r = receive_frame(f->fd, &frame);
 	if (!r && files_get_response(frame.data, frame.len, &a))
 		r = -ECONNABORTED;
 	f->is_waiting = false;
-	f->is_reading = !r && q.op == FILES_WRITE && f->read_size;
+	buf_fini(&f->ahead);
 	f->read_size = 0;
 	f->is_broken |= r != 0;
 	if (r) {
@@ -268,7 +261,9 @@ static int exchange(struct mount_call *c, struct mount_file *f, struct files_req
 			roaming_on_response(&f->roaming, q.op, &a);
 		if (r)
 			set_message(c, a.message);
-		if (c->out)
+		if (q.op == FILES_WRITE && a.mode & FILES_HAS_READ)
+			buf_put(&f->ahead, a.data.text, a.data.len);
+		else if (c->out)
 			buf_put(c->out, a.data.text, a.data.len);
 	}
 	buf_fini(&frame);
@@ -279,7 +274,7 @@ void mount_socket_wait(struct mount_file *f)
 {
 	struct buf frame = { 0 };
 
-	PRE(!f->is_reading);
+	PRE(!f->ahead.len);
 	if (f->is_waiting)
 		return;
 	f->is_waiting = !send_request(f, (struct files_request){ .op = FILES_WAIT }, &frame);
@@ -399,6 +394,16 @@ static int call_path(struct mount_call *c)
 	}
 }
 
+static int take_ahead(struct mount_call *c)
+{
+	struct buf *ahead = &c->file->ahead;
+
+	c->value = ahead->len;
+	buf_put(c->out, ahead->data, ahead->len);
+	buf_fini(ahead);
+	return 0;
+}
+
 int mount_socket_call(struct mount_call *c)
 {
 	int r;
@@ -409,6 +414,8 @@ int mount_socket_call(struct mount_call *c)
 		r = write_all(c, c->file);
 		return c->value && !c->file->is_broken ? 0 : r;
 	}
+	if (c->q.op == FILES_READ && c->file->ahead.len)
+		return take_ahead(c);
 	r = exchange(c, c->file, c->q);
 	if (c->q.op == FILES_CLOSE)
 		release(c->file);

@@ -240,6 +240,17 @@ def states():
                     f.ask(w.WRITE, data=b"topics=s\n")
 
 
+def acknowledgments():
+    """One request writes and reads, so that no reload can come between the two."""
+    make_topic("acked")
+    files = w.Files(DATA + "/socket")
+    files.ask(w.OPEN, "topics/acked/0", flags=os.O_RDWR | os.O_APPEND)
+    written = files.ask(w.WRITE, data=b"one\ntwo\n", size=999)
+    assert_eq((8, 2, 2), (written.value, written.mode, written.data.count(b"\n")))
+    assert_eq(b"", files.ask(w.READ, size=999).data)
+    files.close()
+
+
 def is_receiving(pid):
     """Whether a thread waits for a response: it polls one descriptor without a timeout."""
     for tid in os.listdir(f"/proc/{pid}/task"):
@@ -259,6 +270,7 @@ with Broker("--config", os.path.abspath("settings")) as broker, \
         Web("--data", DATA, mount=None) as web:
     set_logins("open")
     transfers()
+    acknowledgments()
     waits()
     nonsense()
     states()

@@ -26,7 +26,7 @@ def write(flags):
     return cnt
 
 
-def post():
+def post(topic):
     """Publishes until the gateway has gone, and returns the number of acknowledged records."""
     headers = {"Authorization": "Bearer " + pathlib.Path(token_file()).read_text().strip(),
                "Content-Type": "application/json"}
@@ -35,7 +35,7 @@ def post():
     cnt = 0
     with contextlib.suppress(OSError):
         while True:
-            client.request("POST", "/api/v1/topics/posted/messages", b'{"value":"%d"}' % cnt,
+            client.request("POST", f"/api/v1/topics/{topic}/messages", b'{"value":"%d"}' % cnt,
                            headers)
             response = client.getresponse()
             assert response.status < 300, response.read()
@@ -54,17 +54,19 @@ def await_progress(*topics):
 with Cluster() as cluster, contextlib.ExitStack() as stack:
     gateways = [stack.enter_context(Gateway(data=cluster[n].data)) for n in (1, 2)]
     written = "t0", f"t{os.O_SYNC}"
-    for topic in *written, "posted", "idle":
+    posted = "p1", "p2", "p3"
+    for topic in *written, *posted, "idle":
         os.mkdir(cluster[1].path("topics/" + topic))
         cluster.wait_in_sync(topic)
     with ThinMount("thin", ",".join(gateway.url for gateway in gateways)) as mount:
-        writers, poster = [Child(write, flags) for flags in (0, os.O_SYNC)], Child(post)
+        writers = [Child(write, flags) for flags in (0, os.O_SYNC)]
+        posters = [Child(post, topic) for topic in posted]
         idle = os.open(mount.path("topics/idle/0"), APPEND)
         os.write(idle, b"unsynced\nha")
-        await_progress(*written, "posted")
+        await_progress(*written, *posted)
         for node in cluster:
             node.reload()
-            await_progress(*written, "posted")
+            await_progress(*written, *posted)
         gateways[0].stop()
         gateways[0].start()
         for restart in gateways[1].stop, gateways[1].start, cluster[1].restart, cluster[2].restart:
@@ -81,4 +83,5 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
         for topic, writer in zip(written, writers, strict=True):
             wanted = b"".join(b"%d.\n" % n for n in range(writer.result(60)))
             assert_eq(wanted, mount.read(f"topics/{topic}/0"))
-        assert_eq(poster.result(60), len(mount.read("topics/posted/0").split()))
+        for topic, poster in zip(posted, posters, strict=True):
+            assert_eq(poster.result(60), len(mount.read(f"topics/{topic}/0").split()))
