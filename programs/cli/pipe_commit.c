@@ -191,7 +191,10 @@ static bool read_assignment(struct pipe *p)
 
 	if (!read_member(p, p->s.member))
 		return p->refusal.err == ENOENT &&
-		       refuse(&p->refusal, ESTALE, "the member has left the group");
+		       refuse(&p->refusal, ESTALE, "the member has left the group%s",
+			      mount_stream_loss_cnt(p->s.in.stream)
+				      ? " while the connection to the broker was lost"
+				      : "");
 	scan_init(&s, p->text.data, p->text.len);
 	if (!find_field(&s, "generation") || !scan_value(&s, &value) ||
 	    !scan_uint(&value, UINT64_MAX, &p->s.generation))

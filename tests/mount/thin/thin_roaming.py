@@ -119,6 +119,22 @@ def check_corrupt_states(group, suffix, *config):
             stream.close()
 
 
+def check_restarts():
+    paths = prepare("kept"), prepare("kept-queue", "mode=queue", "max.deliveries=1")
+    streams = [Stream(path) for path in paths]
+    assert_eq([b"00", b"00"], [stream.read(2) for stream in streams])
+    broker.restart()
+    streams = [Stream(path, stream) for path, stream in zip(paths, streams, strict=True)]
+    assert_eq([b"0", b"0"], [stream.read(1) for stream in streams])
+    # This looks like a power loss, after which the log may have other records at these offsets.
+    broker.kill()
+    broker.start()
+    group, queue = (Stream(path, stream) for path, stream in zip(paths, streams, strict=True))
+    assert_eq((False, b"000\n"), (group.has_continued, group.read(4)))
+    assert_eq((True, b"\n"), (queue.has_continued, queue.read(4)))
+    assert_eq(1, state_of("kept-queue")["members"][0]["lease_count"])
+
+
 def check_local_crash():
     make_topic("jobs")
     make_group("local", "mode=queue", "max.deliveries=1")
@@ -149,4 +165,5 @@ with Broker() as broker:
     check_corrupt_states("lines", "@commit=manual")
     check_corrupt_states("json", "@commit=manual.json")
     check_corrupt_states("leases", "", "mode=queue", "max.poll.records=5")
+    check_restarts()
     check_local_crash()

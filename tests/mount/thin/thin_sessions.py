@@ -53,13 +53,19 @@ def check_same_byte():
     assert_eq([b"on", b"on"], [os.read(lines, 2), os.read(queue, 2)])
     for _ in cluster:
         move("lines", "queue", "joined")
+    # One of these reloads moves the coordinator, and one ends the connection.
+    names = [list(members(group)) for group in ("lines", "queue", "joined")]
+    for node in cluster:
+        # Starting a program here would stop the balancer's threads while it flushes `join`.
+        Child(node.reload).result(60)
+    assert_eq(names, [list(members(group)) for group in ("lines", "queue", "joined")])
     assert_eq([b"e\n", b"e\n"], [os.read(lines, 2), os.read(queue, 2)])
     assert_eq([{"topic": "joined", "partitions": [0]}],
               json.loads(start + os.read(join, 9999))["assignment"])
     # Neither write names its member or its lease, and neither waits for the resumption itself.
     for path, text in (("queue/ack", b"accept queue 0 0\n"), ("lines/commit", b"lines 0 1\n")):
         balancer.cut()
-        os.statvfs(mount.mnt)
+        os.listdir(mount.path("topics"))
         mount.append("groups/" + path, text)
     assert_eq([b"two\n", b"two\n"], [os.read(lines, 4), os.read(queue, 4)])
     for fd in lines, queue, join:
