@@ -455,6 +455,9 @@ class Broker:
         """SIGKILL. The mount stays behind, and answers ENOTCONN."""
         process, self.process = self.process, None
         pid = serving(process.pid)
+        # A thin mount's broker would only stop, and hold the members of its killed client.
+        if IS_THIN and pid != process.pid:
+            os.kill(pid, signal.SIGKILL)
         process.kill()
         process.wait()
         # Who serves is killed by that, and nobody waits for it.
