@@ -7,7 +7,8 @@ import threading
 
 from three import *
 
-OPTIONS = ("--set", "offsets.topic.num.partitions=1")
+# A broker that stalls for the session timeout counts as down, and `remove` then accepts it.
+OPTIONS = ("--set", "offsets.topic.num.partitions=1", "--set", "broker.session.timeout.ms=9s")
 
 
 def control(text):

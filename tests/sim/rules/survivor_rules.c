@@ -282,6 +282,48 @@ static void an_unsynced_topic_waits(struct program *p)
 	expect_both_records(p);
 }
 
+static int remove_first(struct program *p)
+{
+	char line[] = "remove 1\n";
+
+	line[7] = (char)('1' + first);
+	MUST(p, !program_open_at(p, &p->c->fleet.v[second], NODE_CLUSTER, "control", O_WRONLY));
+	return program_write(p, line, strlen(line));
+}
+
+/* The cluster cannot tell a broker that is cut off from a dead one. */
+static void a_removal_of_a_silent_leader_loses_nothing(struct program *p)
+{
+	script_put(p, TOPIC "/0", "b\n");
+	MUST(p, remove_first(p) == -EBUSY);
+	script_isolate(p->c, first, true);
+	UNTIL(p, !metadata_find_broker(script_metadata(p->c), first + 1)->is_live);
+	program_sleep(p, SETTLE_US);
+	p->c->is_wanted[first] = false;
+	MUST(p, !remove_first(p));
+	script_isolate(p->c, first, false);
+	UNTIL(p, !p->c->fleet.v[first].is_up);
+	expect_both_records(p);
+}
+
+static void a_silent_broker_with_the_only_copy_stays(struct program *p)
+{
+	char line[] = "reassign " TOPIC " 0 1\n";
+
+	configure(p, "replication.factor=1\n");
+	line[strlen(line) - 2] = (char)('1' + first);
+	MUST(p, !program_administer(p, "control", line));
+	UNTIL(p, placement(p)->replica_cnt == 1 && leader(p) == first);
+	script_put(p, TOPIC "/0", "b\n");
+	script_isolate(p->c, first, true);
+	UNTIL(p, !metadata_find_broker(script_metadata(p->c), first + 1)->is_live);
+	program_sleep(p, SETTLE_US);
+	MUST(p, remove_first(p) == -EBUSY);
+	expect_text(p, "errors", "has all records of partition 0");
+	script_isolate(p->c, first, false);
+	expect_both_records(p);
+}
+
 static void elect_prefers_a_survivor(struct program *p)
 {
 	simcluster_kill(p->c, second, false);
@@ -370,6 +412,8 @@ static const struct script all[] = {
 	RULE(control_does_not_wait_for_a_partition, 3),
 	RULE(older_records_are_synced_first, 3),
 	RULE(an_unsynced_topic_waits, 3),
+	RULE(a_removal_of_a_silent_leader_loses_nothing, 3),
+	RULE(a_silent_broker_with_the_only_copy_stays, 3),
 	RULE(elect_prefers_a_survivor, 3),
 	RULE(internal_topics_continue_by_default, 3),
 	RULE(unsynced_internal_topics_wait, 3),
