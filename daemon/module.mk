@@ -141,8 +141,8 @@ FOLDERS += daemon/broker
 daemon/broker_SRC := broker.c broker_bucket.c broker_health.c broker_host.c broker_problems.c \
 	broker_propose.c broker_settings.c broker_stats.c broker_sweep.c broker_text.c \
 	broker_topic_changes.c broker_topics.c control.c control_create.c control_elect.c \
-	control_jobs.c control_trim.c counters.c follower.c forecast.c gathering.c key_guard.c \
-	metrics.c scrape.c setting_log.c shared_settings.c
+	control_jobs.c control_trim.c counters.c follower.c forecast.c gathering.c horizon.c \
+	key_guard.c metrics.c scrape.c setting_log.c shared_settings.c
 daemon/broker_USES := daemon/registry daemon/trash lib/quota daemon/report lib/record lib/protocol \
 	store lib/net raft/metadata lib/schema replication fusefs daemon/config raft/metalog \
 	daemon/core daemon/coordinators/groups daemon/coordinators/producers \
@@ -150,7 +150,7 @@ daemon/broker_USES := daemon/registry daemon/trash lib/quota daemon/report lib/r
 	daemon/tiering store/tier daemon/access daemon/coordinators/queues daemon/mirrors \
 	raft/metadata/versions
 daemon/broker_CHECKS := mixed control_create group_access group_watched kafka_stop_order \
-	expiry_rules cluster_shared_settings
+	expiry_rules cluster_shared_settings transaction_rules
 
 # restore, and the verification of an object store.
 FOLDERS += daemon/tiering/backup

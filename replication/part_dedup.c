@@ -297,6 +297,15 @@ static bool is_only_append(const struct sender *s, const struct append_head *h)
 	return h->origin == APPEND_BROKER && h->term < 0 && !h->sequence && s->next == h->cnt;
 }
 
+/* The same for a JSON producer's share, whose number is the position of its last byte. The producer
+ * sends a later share only when this one is stored, so deleting that one has deleted this one. */
+static bool is_removed_share(const struct plog *log, const struct sender *s,
+			     const struct append_head *h)
+{
+	return h->term >= 0 && !h->is_lines &&
+	       (s->next == sequence_add(h->sequence, 1) || s->end <= log->start_offset);
+}
+
 static int check_sender(struct be_partition *p, const struct append_head *h,
 			struct part_stored *ret, struct be_why *why)
 {
@@ -316,7 +325,7 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 	r = h->origin == APPEND_COMMIT ? -ENOENT : locate_stored(p->log, s, h, h->cnt, ret);
 	if (r != -ENOENT)
 		return r;
-	if (h->origin == APPEND_COMMIT || is_only_append(s, h)) {
+	if (h->origin == APPEND_COMMIT || is_only_append(s, h) || is_removed_share(p->log, s, h)) {
 		*ret = (struct part_stored){ .at = { .offset = MAX(s->end - h->cnt, (int64_t)0),
 						     .timestamp_ms = -1 },
 					     .cnt = h->cnt,

@@ -491,6 +491,7 @@ void broker_tick(struct broker *b)
 	}
 	producers_tick(b->host.producers, mono);
 	transactions_tick(b->host.transactions, store_steady_ms(b->host.store), mono);
+	horizons_tick(&b->horizons, &b->host, mono);
 	if (b->host.ready && b->host.fs)
 		finalize_alone(b);
 	broker_health_tick(b);
@@ -730,6 +731,7 @@ void broker_fini(struct broker *b)
 	setting_log_fini(&b->setting_log);
 	shared_settings_fini(&b->shared);
 	counters_fini(&b->counters);
+	horizons_fini(&b->horizons);
 	parts_drop_waiters(b->host.parts);
 	if (b->front.host)
 		streams_fini(&b->streams);

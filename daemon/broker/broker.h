@@ -10,6 +10,7 @@
 #include "daemon/access/access_file.h"
 #include "daemon/access/audit_writer.h"
 #include "daemon/broker/counters.h"
+#include "daemon/broker/horizon.h"
 #include "daemon/broker/setting_log.h"
 #include "daemon/broker/shared_settings.h"
 #include "daemon/config/commands.h"
@@ -91,6 +92,7 @@ struct broker {
 	struct shared_settings shared;
 	struct scrape *scrape;
 	struct counters counters;
+	struct horizons horizons;
 	struct busiest busiest;
 	struct gateway_reports *reports;
 	struct kafka_front front;

@@ -104,8 +104,7 @@ static void on_forwarded(struct host *host, uint32_t node, const struct forwarde
 		return;
 	}
 	if (head->kind == FORWARDED_HORIZON) {
-		if (host->transactions)
-			transactions_on_horizon(host->transactions, node, data, len);
+		horizons_on_report(&broker_of(host)->horizons, host, node, data, len);
 		return;
 	}
 	if (head->kind != FORWARDED_HOLD) {

@@ -135,7 +135,7 @@ int cluster_open(const struct broker_options *o, struct store *s, struct cluster
 		return -ENOMEM;
 	c->o = o;
 	c->store = s;
-	store_set_horizon(s, 0); /* until the transaction coordinators have reported */
+	store_set_horizon(s, 0); /* until the coordinators have reported */
 	c->opened_ms = host_mono_us() / 1000;
 	c->self.version = (uint16_t)wire_newest();
 	/* Every release accepts this offer and responds, which reveals a peer that is too old. */

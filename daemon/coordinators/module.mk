@@ -27,7 +27,7 @@ daemon/coordinators/groups_CHECKS := commit_rules sweep_groups damage_groups res
 	group_users kafka_commit_order members acl_copies cluster group_access group_grown \
 	group_join group_letters group_letters_refused group_reset group_seek_many group_streams \
 	group_unseen kafka_offsets_topic kafka_rolling known mirror_offsets queue_dlq_tiered \
-	queue_workers round_budget rude steps transaction_shards group_rules
+	queue_workers round_budget rude steps transaction_shards group_rules transaction_rules
 
 # Work queues: leases, acknowledgments and their stored state.
 FOLDERS += daemon/coordinators/queues
@@ -46,11 +46,12 @@ daemon/coordinators/producers_SRC := producer.c producer_start.c producers.c pro
 	producers_receipts.c producers_refused.c producers_shards.c producers_tail.c
 daemon/coordinators/producers_USES := daemon/coordinators/commit lib/record raft/metadata \
 	replication daemon/core
-daemon/coordinators/producers_CHECKS := producer_kept cluster_producers fsync_rules producer_shards
+daemon/coordinators/producers_CHECKS := producer_kept cluster_producers fsync_rules \
+	producer_shards transaction_rules
 
 # The transaction coordinator.
 FOLDERS += daemon/coordinators/transactions
-daemon/coordinators/transactions_SRC := transactions_drain.c transactions_horizon.c \
+daemon/coordinators/transactions_SRC := transactions_drain.c \
 	transactions.c transactions_buffer.c transactions_commit.c \
 	transactions_copy.c transactions_describe.c transactions_kafka.c transactions_load.c \
 	transactions_owner.c transactions_record.c transactions_recover.c transactions_sequence.c \

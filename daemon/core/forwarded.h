@@ -22,7 +22,7 @@ enum forwarded_kind {
 	FORWARDED_ASK_HEALTH, /* see daemon/broker/broker_health.c */
 	FORWARDED_HEALTH,
 	FORWARDED_UNFINISHED, /* see daemon/coordinators/groups/coordinator_retain.c */
-	FORWARDED_HORIZON,    /* see daemon/coordinators/transactions/transactions_horizon.c */
+	FORWARDED_HORIZON,    /* see daemon/broker/horizon.h */
 	FORWARDED_KIND_CNT,
 };
 

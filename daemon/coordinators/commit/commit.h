@@ -25,8 +25,8 @@
  *
  * If the stored records are deleted before the search and the leader has forgotten their sender,
  * nothing shows that they were stored. The engine then prefers a duplicate to a loss. An atomic
- * commit does not have that gap, because it controls the deletion. The transactions of a cluster
- * keep their senders from being forgotten (transactions_horizon.c).
+ * commit does not have that gap, because it controls the deletion. In a cluster, the owners keep
+ * their senders from being forgotten (daemon/broker/horizon.h).
  *
  * The engine calls an owner only to read or recognize a batch, and only from within the owner's own
  * call. An owner that has to wait repeats its call in a later round, which the engine requests.

@@ -29,6 +29,7 @@ struct coordinator;
 struct group_label;
 struct hold_message;
 struct queue_hooks;
+struct tenure;
 
 /*
  * Takes over the metadata's groups and reads __consumer_offsets. clean: nothing was lost at the
@@ -44,6 +45,9 @@ void coordinator_place(struct coordinator *c);
 uint32_t coordinator_node_of(const struct coordinator *c, const struct be_group *g);
 /* Accepts NULL. */
 uint32_t coordinator_shard_cnt(const struct coordinator *c);
+/* These two are for the shard's horizon (daemon/broker/horizon.h). */
+const struct tenure *coordinator_tenure(struct host *host, uint32_t shard);
+int64_t coordinator_oldest_letter_ms(const struct coordinator *c, uint32_t shard);
 /* Before the spread: unloads the only shard until the next election or coordinator_resume().
  * Returns the term of its tenure. */
 int64_t coordinator_pause(struct coordinator *c);

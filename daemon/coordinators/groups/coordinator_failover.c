@@ -62,6 +62,12 @@ uint32_t coordinator_shard_cnt(const struct coordinator *c)
 	return c ? c->shard_cnt : 1;
 }
 
+const struct tenure *coordinator_tenure(struct host *host, uint32_t shard)
+{
+	PRE(shard < host->groups->shard_cnt);
+	return &host->groups->shards[shard];
+}
+
 int64_t coordinator_pause(struct coordinator *c)
 {
 	PRE(c->shard_cnt == 1 && tenure_is_held(c->shards));

@@ -138,6 +138,7 @@ struct letter {
 	uint32_t partition;
 	uint32_t uid; /* whose share it takes */
 	struct group_intent intent;
+	int64_t began_ms; /* monotonic; INT64_MIN if the intent was loaded */
 	struct commit commit;
 	struct commit_target target;
 	struct part_cursor source; /* reads the original record */

@@ -39,6 +39,19 @@ bool letter_is_under_way(const struct coordinator *c, const struct coord_group *
 	return false;
 }
 
+int64_t coordinator_oldest_letter_ms(const struct coordinator *c, uint32_t shard)
+{
+	int64_t oldest_ms = INT64_MAX;
+
+	LIST_FOREACH(pos, &c->letters) {
+		const struct letter *l = LIST_ENTRY(pos, struct letter, link);
+
+		if (l->g && coord_shard(c, l->g) == &c->shards[shard])
+			oldest_ms = MIN(oldest_ms, l->began_ms);
+	}
+	return oldest_ms;
+}
+
 void coord_wake_letters(struct coordinator *c, struct coord_group *g, const struct be_topic *t)
 {
 	const struct metadata_group *mg;
@@ -556,6 +569,7 @@ static struct letter *letter_new(struct coordinator *c, struct coord_group *g,
 			      .partition = p->number,
 			      .uid = g->be.uid,
 			      .intent = *intent,
+			      .began_ms = INT64_MIN,
 			      .target = { .part = to->parts[intent->dlq_partition],
 					  .from = intent->dlq_offset,
 					  .cnt = 1 },
@@ -617,6 +631,7 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 	if (!l)
 		return -ENOMEM;
 	l->token = token;
+	l->began_ms = c->host->mono_us / 1000;
 	r = decide(c, l, false, why);
 	if (r)
 		letter_free(c, l);

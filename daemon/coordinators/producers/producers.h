@@ -19,6 +19,7 @@
 #define PRODUCERS_TOPIC "__transaction_state"
 
 struct producer_shards;
+struct tenure;
 
 /* Loads the producers. Blocks. On failure, `sentence` (SENTENCE_MAX bytes) holds the message. */
 MUST_CHECK int producers_open(struct host *host, struct producer_shards **ret, char *sentence);
@@ -43,6 +44,10 @@ void producers_tick(struct producer_shards *shards, int64_t mono_ms);
 void producers_keep(struct producer_shards *shards);
 /* In a cluster, takes over or gives up the shards whose leader has changed. */
 void producers_place(struct producer_shards *shards);
+/* These two are for the shard's horizon (daemon/broker/horizon.h). The second one also continues
+ * the commits that no request waits for, which would otherwise hold the horizon back for good. */
+const struct tenure *producers_tenure(struct host *host, uint32_t shard);
+int64_t producers_oldest_commit_ms(struct host *host, uint32_t shard);
 /* part_events.term: the term of the coordinator of the producers that append to p. */
 int32_t producers_term(void *ctx, const struct be_partition *p);
 void producers_metrics(const struct producer_shards *shards, struct buf *out);

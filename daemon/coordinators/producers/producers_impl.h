@@ -85,6 +85,7 @@ struct producer_step {
 	int32_t term;		   /* all->term when the step began */
 	int32_t epoch;		   /* part_leader_epoch() when the step began */
 	bool has_shares;	   /* it appends shares, and is polled like a scan */
+	int64_t began_ms;	   /* monotonic; only if it has shares */
 	unsigned pending;
 	int err;
 	struct be_why why;
@@ -99,6 +100,7 @@ struct producers {
 	uint32_t cnt, cap;
 	struct list *buckets; /* owned; lists of producers, hashed by their partition */
 	struct list unsure;
+	uint64_t retry_since;	   /* parts_since() at the last retry of their commits */
 	struct be_partition *home; /* the partition with the records; NULL: not found yet */
 	struct list dirty;
 	uint64_t session;

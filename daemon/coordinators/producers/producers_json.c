@@ -6,9 +6,9 @@
  * commit engine. Each partition gets its *share* of the lines as one batch, which carries the
  * producer's number and the position of the last byte of the lines.
  *
- * The engine runs only for a request about the producer, and that request gets any failure. A
- * broker that has loaded lines completes their commit before it reports anything about the
- * producer.
+ * The engine runs for a request about the producer, and that request gets any failure. A broker
+ * that has loaded lines completes their commit before it reports anything about the producer. In a
+ * cluster, it also retries a commit in doubt periodically.
  *
  * In the record, the tail is preceded by a u32 share count and, for each share, a u32 partition and
  * the i64 offset from which to search the log for it.
@@ -445,10 +445,70 @@ int producers_flush_shares(struct producers *all, struct producer *p, struct be_
 	if (!step)
 		return r ?: -ENOMEM;
 	step->has_shares = true;
+	step->began_ms = all->host->mono_us / 1000;
 	step->end = 0;
 	/* The step that wrote the lines has waited for their record. */
 	if (p->shares->commit.state == COMMIT_OPEN)
 		commit_decide(&p->shares->commit, NULL, 0);
 	r = producers_append_shares(p, why);
 	return producers_step_begun(step, r == -EAGAIN ? -EINPROGRESS : r);
+}
+
+/* ---- The horizon ---- */
+
+/* Unlike a request, this is not repeated when a scan ends, so it starts all scans at once. The next
+ * call repeats what has failed. */
+static void retry_shares(struct producers *all, struct producer *p)
+{
+	struct be_why why;
+
+	for (uint32_t i = 0; !p->step && i < p->shares->cnt; i++) {
+		const struct commit_target *t = &p->shares->v[i].target;
+
+		if (t->is_in_doubt)
+			(void)!(part_open(t->part, &why) ?: producers_begin_scan(all, t->part));
+	}
+	(void)!producers_ready(all, p, &why);
+}
+
+/* Retries the commits in doubt. Returns whether there is one that may still be completed. */
+static bool retry_unsure(struct producers *all)
+{
+	struct parts *parts = all->host->parts;
+	/* The remote reads that the previous call has started are recent enough. */
+	const uint64_t since = parts_begin(parts, all->retry_since);
+	bool has_any = false;
+
+	/* An attempt can remove only its own producer from the list. */
+	LIST_FOREACH_SAFE(pos, tmp, &all->unsure) {
+		struct producer *p = LIST_ENTRY(pos, struct producer, unsure);
+
+		if (topic_is_gone(p->topic) || producers_is_outdated(p))
+			continue;
+		has_any = true;
+		retry_shares(all, p);
+	}
+	parts_begin(parts, since);
+	all->retry_since = parts_since(parts);
+	return has_any;
+}
+
+int64_t producers_oldest_commit_ms(struct host *host, uint32_t shard)
+{
+	struct producers *all = &host->producers->v[shard];
+	int64_t oldest_ms = INT64_MAX;
+
+	if (retry_unsure(all))
+		return INT64_MIN;
+	/* The record of a finished commit still has its lines. */
+	producers_write_dirty(all);
+	if (!list_is_empty(&all->dirty))
+		return INT64_MIN;
+	LIST_FOREACH(pos, &all->steps) {
+		const struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
+
+		if (s->has_shares)
+			oldest_ms = MIN(oldest_ms, s->began_ms);
+	}
+	return oldest_ms;
 }

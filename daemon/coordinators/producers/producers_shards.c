@@ -200,6 +200,12 @@ uint32_t be_producer_node(struct host *host, uint32_t shard, bool is_asked)
 	return tenure_node(&shards->v[shard].tenure);
 }
 
+const struct tenure *producers_tenure(struct host *host, uint32_t shard)
+{
+	PRE(shard < host->producers->cnt);
+	return &host->producers->v[shard].tenure;
+}
+
 /* Replaces the first shard if __topicfs_producers exists. Open files may still refer to it. */
 static int spread(struct producer_shards *shards)
 {

@@ -64,9 +64,8 @@ MUST_CHECK int transactions_take_over(struct txn_shards *shards, uint32_t shard,
 void transactions_give_up(struct txn_shards *shards, uint32_t shard);
 /* Handles a message from a group's coordinator. `shards` must not be NULL. */
 void transactions_on_hold(struct txn_shards *shards, uint32_t node, const struct hold_message *m);
-/* Handles FORWARDED_HORIZON. `shards` must not be NULL. */
-void transactions_on_horizon(struct txn_shards *shards, uint32_t node, const void *data,
-			     size_t len);
+/* For the shard's horizon (daemon/broker/horizon.h). `shards` must not be NULL. */
+int64_t transactions_oldest_commit_ms(struct txn_shards *shards, uint32_t shard);
 /* Continues the commits and requests that wait for replication. */
 void transactions_look(struct txn_shards *shards);
 /* Does the work that is due. mono_ms is monotonic, and the wall clock now_ms decides expiry. */

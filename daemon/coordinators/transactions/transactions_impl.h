@@ -202,19 +202,7 @@ struct txn_shards {
 	uint64_t commits, drops;
 	uint32_t hold_serial;
 	struct txn_switch change;
-	struct buf horizons;	/* transactions_horizon.c: an int64_t for each shard */
-	int64_t horizon_due_ms; /* monotonic */
 };
-
-/* transactions_horizon.c: a monotonic time that is the horizon once the log is synced up to `end`.
- */
-struct txn_horizon {
-	int64_t ms, end;
-	int32_t epoch;
-	bool is_set;
-};
-
-void txn_tick_horizon(struct txn_shards *shards, int64_t now_ms);
 
 /* transactions_drain.c: the end of the home log when it was first found drained. */
 struct txn_drain {
@@ -239,7 +227,6 @@ struct transactions {
 	struct buf scratch;
 	struct txn_stages stages;
 	struct txn_drain drain;
-	struct txn_horizon horizon;
 	/* In a cluster: */
 	bool is_away;	 /* this broker is not the coordinator */
 	int64_t wake_ms; /* monotonic; when the requests in `waiting` are retried */

@@ -118,7 +118,6 @@ void transactions_free(struct txn_shards *shards)
 	tally_fini(&shards->bytes);
 	tally_fini(&shards->staged_bytes);
 	tally_fini(&shards->staged_memory);
-	buf_fini(&shards->horizons);
 	free(shards->v);
 	free(shards);
 }
@@ -211,8 +210,28 @@ void transactions_tick(struct txn_shards *shards, int64_t now_ms, int64_t mono_m
 
 	EACH_SHARD(all, shards)
 	txn_tick(all, now_ms, mono_ms);
-	if (shards && shards->mode->has_successors)
-		txn_tick_horizon(shards, mono_ms);
+}
+
+static int64_t oldest_stage_ms(const struct list *stages)
+{
+	int64_t oldest_ms = INT64_MAX;
+
+	LIST_FOREACH(pos, stages) {
+		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+
+		oldest_ms = MIN(oldest_ms, st->is_resumed ? INT64_MIN : st->since_ms);
+	}
+	return oldest_ms;
+}
+
+int64_t transactions_oldest_commit_ms(struct txn_shards *shards, uint32_t shard)
+{
+	struct transactions *all = shard < shards->cnt ? shards->v[shard] : NULL;
+	struct be_partition *home;
+
+	if (!all || txn_home(all, &home))
+		return INT64_MIN;
+	return MIN(oldest_stage_ms(&all->stages.commits), oldest_stage_ms(&all->stages.copied));
 }
 
 static void report_stopped(const struct txn_stage *st, struct health *h)

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define HOME_LOG "__consumer_offsets"
+#define PRODUCERS_LOG "__transaction_state"
 #define DATA_LOG "__topicfs_transaction_data"
 /* A batch with such a key is staged in the data log. */
 #define LARGE_KEY_LEN 300000
@@ -549,11 +550,41 @@ static int64_t sender_age_ms(struct program *p, unsigned i)
 	       store_sequences_expiry(s, rules_log(p, TRANSACT_TOPIC, i)).broker_ms;
 }
 
-/* The commit stays unfinished, because its second topic accepts no records. */
-static void a_deleted_record_is_not_appended_again(struct program *p)
+/* The broker that is neither `down` nor the partition's leader. */
+static struct fleet_broker *not_leading(struct program *p, unsigned down)
+{
+	return &p->c->fleet.v[script_another(p->c, down, script_leader(p->c, TRANSACT_TOPIC, 0))];
+}
+
+/* Lets the sender of the first record grow old, and deletes that record. */
+static void outlast_and_delete(struct program *p, struct fleet_broker *writer)
 {
 	struct buf filler = { 0 };
 
+	program_sleep(p, FORGET_US);
+	for (unsigned i = 0; i < FILLER_CNT / 5; i++)
+		buf_put(&filler, "x\n", 2);
+	/* A forwarded append has a sender, which makes the leader look for expired ones. */
+	MUST(p, !program_open(p, writer, TRANSACT_TOPIC, "0", O_WRONLY));
+	for (unsigned i = 0; i < 5; i++)
+		MUST(p, !program_write(p, (const char *)filler.data, filler.len));
+	MUST(p, !program_close(p));
+	buf_fini(&filler);
+	MUST(p, !program_administer(p, "control", "delete-records " TRANSACT_TOPIC " 0 1000\n"));
+}
+
+static void expect_senders_to_age(struct program *p)
+{
+	program_sleep(p, FORGET_US / 2);
+	script_put(p, TRANSACT_TOPIC "/0", OTHER_LINE);
+	program_sleep(p, SETTLE_US);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		MUST(p, !rules_log(p, TRANSACT_TOPIC, i) || sender_age_ms(p, i) < 100000);
+}
+
+/* The commit stays unfinished, because its second topic accepts no records. */
+static void a_deleted_record_is_not_appended_again(struct program *p)
+{
 	lead_elsewhere(p);
 	script_make_topic(p, "stuck", 1);
 	stage(0, 0);
@@ -565,27 +596,87 @@ static void a_deleted_record_is_not_appended_again(struct program *p)
 	simcluster_program(p->c, request_commit, 0);
 	UNTIL(p, leader_end(p, TRANSACT_TOPIC) == 1);
 	transact_disconnect(&client);
-	program_sleep(p, FORGET_US);
-	for (unsigned i = 0; i < FILLER_CNT / 5; i++)
-		buf_put(&filler, "x\n", 2);
-	/* A forwarded append has a sender, which makes the leader look for expired ones. */
-	MUST(p, !program_open(p, client.broker, TRANSACT_TOPIC, "0", O_WRONLY));
-	for (unsigned i = 0; i < 5; i++)
-		MUST(p, !program_write(p, (const char *)filler.data, filler.len));
-	MUST(p, !program_close(p));
-	buf_fini(&filler);
-	MUST(p, !program_administer(p, "control", "delete-records " TRANSACT_TOPIC " 0 1000\n"));
+	outlast_and_delete(p, client.broker);
 	rules_restart(p, client.broker->idx, false);
 	script_put(p, "stuck/config", "min.insync.replicas=\n");
 	/* This succeeds only when the commit is complete. */
 	TRANSACT_RETRY(&client, transact_init(&client));
 	MUST(p, leader_end(p, "stuck") == 1 && leader_end(p, TRANSACT_TOPIC) == 1 + FILLER_CNT);
-	/* The senders age again. */
-	program_sleep(p, FORGET_US / 2);
-	script_put(p, TRANSACT_TOPIC "/0", OTHER_LINE);
+	expect_senders_to_age(p);
+}
+
+/* Moves a partition of a topic with one replica. */
+static void move_to(struct program *p, const char *topic, unsigned partition, unsigned i)
+{
+	char line[64];
+
+	snprintf(line, sizeof(line), "reassign %s %u %u\n", topic, partition, i + 1);
+	MUST(p, !program_administer(p, "control", line));
+	UNTIL(p, script_leader(p->c, topic, partition) == i);
 	program_sleep(p, SETTLE_US);
-	for (unsigned i = 0; i < p->c->cnt; i++)
-		MUST(p, sender_age_ms(p, i) < 100000);
+}
+
+/* The next coordinator cannot finish the letter, because the original record is offline. */
+static void a_deleted_dead_letter_is_not_appended_again(struct program *p)
+{
+	const unsigned old = client.broker->idx;
+
+	lead_elsewhere(p);
+	transact_disconnect(&client);
+	script_make_topic(p, "in", 1);
+	script_put(p, "in/config", "replication.factor=1\n");
+	move_to(p, "in", 0, old);
+	script_put(p, "in/0", FIRST_LINE);
+	MUST(p, !program_make(p, client.broker, NODE_GROUPS, "g"));
+	MUST(p, !program_tell(p, NODE_GROUPS, "g/config", "dlq=" TRANSACT_TOPIC "\n"));
+	simcluster_program(p->c, reject_first, 0);
+	UNTIL(p, leader_end(p, TRANSACT_TOPIC) == 1);
+	simcluster_kill(p->c, old, false);
+	outlast_and_delete(p, not_leading(p, old));
+	script_start(p, old);
+	UNTIL(p, script_saw(p->c, "dead-lettered in 0 0"));
+	MUST(p, leader_end(p, TRANSACT_TOPIC) == 1 + FILLER_CNT);
+	expect_senders_to_age(p);
+}
+
+#define JSON_FILE TRANSACT_TOPIC "/producers/a.json"
+#define JSON_LINES "{\"partition\":0,\"value\":\"a\"}\n{\"partition\":1,\"value\":\"b\"}\n"
+
+static void write_json(struct program *p)
+{
+	MUST(p, !program_open_at(p, &p->c->fleet.v[p->number], NODE_TOPICS, JSON_FILE, O_WRONLY));
+	MUST(p, program_write_at(p, JSON_LINES, strlen(JSON_LINES), 0) == -ENOTCONN);
+}
+
+/* The second partition is offline with the first coordinator, and the writer never returns. */
+static void a_deleted_share_is_not_appended_again(struct program *p)
+{
+	unsigned old, next;
+
+	transact_disconnect(&client);
+	script_put(p, TRANSACT_TOPIC "/config", "replication.factor=1\nnum.partitions=2\n");
+	MUST(p, !program_open_at(p, client.broker, NODE_TOPICS, JSON_FILE, O_WRONLY));
+	MUST(p, !program_close(p));
+	program_sleep(p, SETTLE_US);
+	old = script_leader(p->c, PRODUCERS_LOG, 0);
+	next = script_another(p->c, old, old);
+	move_to(p, TRANSACT_TOPIC, 0, script_another(p->c, old, next));
+	move_to(p, TRANSACT_TOPIC, 1, old);
+	simcluster_program(p->c, write_json, old);
+	UNTIL(p, leader_end(p, TRANSACT_TOPIC) == 1);
+	simcluster_kill(p->c, old, false);
+	outlast_and_delete(p, not_leading(p, old));
+	/* The second coordinator may have found the share. */
+	MUST(p, script_leader(p->c, PRODUCERS_LOG, 0) == next);
+	simcluster_kill(p->c, next, false);
+	simcluster_start(p->c, next);
+	script_start(p, old);
+	program_sleep(p, FORGET_US * 3LL / 4);
+	expect_senders_to_age(p);
+	MUST(p, !program_open_at(p, &p->c->fleet.v[old], NODE_TOPICS, JSON_FILE, O_WRONLY));
+	MUST(p, program_size(p) == (int64_t)strlen(JSON_LINES));
+	MUST(p, leader_end(p, TRANSACT_TOPIC) == 1 + FILLER_CNT + 1);
+	MUST(p, script_end_of(p->c, TRANSACT_TOPIC, 1, old) == 1);
 }
 
 /* ---- A coordinator that is cut off ---- */
@@ -657,6 +748,8 @@ static const struct script all[] = {
 	RULE(a_found_part_of_an_intent_survives_a_power_loss, 5),
 	RULE(a_found_dead_letter_survives_a_power_loss, 5),
 	RULE(a_deleted_record_is_not_appended_again, 3),
+	RULE(a_deleted_dead_letter_is_not_appended_again, 3),
+	RULE(a_deleted_share_is_not_appended_again, 3),
 	RULE(a_deposed_coordinator_confirms_no_abort, 3),
 	RULE(an_implicit_begin_survives_a_power_loss, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 1),

@@ -1,0 +1,40 @@
+/*
+ * Keeps the partitions of a cluster from forgetting the sender of a commit that a new coordinator
+ * could still repeat. Once the commit's records are deleted, only the sender prevents a duplicate.
+ *
+ * A shard's *horizon* is a time such that every commit that began earlier is durably removed from
+ * the shard's log. Its coordinator reports the horizon to all brokers periodically, and their
+ * senders age only up to the oldest horizon. Without reports, no sender ages.
+ *
+ * A FORWARDED_HORIZON message has u8 kind, u32 shard count, and for each shard u32 number and i64
+ * age in ms, all little-endian. An age needs no common clock. It is too low by the delay of the
+ * message, which is far less than the time for which a sender is kept in any case.
+ */
+#ifndef TOPICFS_DAEMON_BROKER_HORIZON_H
+#define TOPICFS_DAEMON_BROKER_HORIZON_H
+
+#include "daemon/core/host.h"
+
+enum horizon_kind {
+	HORIZON_GROUPS,	   /* transactions and dead letters */
+	HORIZON_PRODUCERS, /* JSON producers */
+	HORIZON_KIND_CNT,
+};
+
+/* All zeros is the initial state. */
+struct horizons {
+	struct horizon_shards {
+		struct horizon *v; /* owned */
+		uint32_t cnt;
+	} of[HORIZON_KIND_CNT];
+	int64_t due_ms; /* monotonic */
+};
+
+void horizons_fini(struct horizons *all);
+/* Handles FORWARDED_HORIZON. */
+void horizons_on_report(struct horizons *all, struct host *host, uint32_t node, const void *data,
+			size_t len);
+/* Sends the reports that are due, and passes the oldest horizon to the store. */
+void horizons_tick(struct horizons *all, struct host *host, int64_t mono_ms);
+
+#endif
