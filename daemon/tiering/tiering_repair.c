@@ -375,7 +375,7 @@ static bool is_local(const struct repair *x, int64_t start, int64_t end)
 {
 	const struct be_partition *p = x->u.in.job.part;
 
-	return !p->must_resume && !part_may_lack(p) &&
+	return x->trusts_log && !p->must_resume &&
 	       MAX(start, MAX(p->log->start_offset, x->local_start)) <
 		       MIN(end, tier_committed_end(p));
 }
@@ -690,6 +690,9 @@ static void begin(struct tier_job *j)
 	x->is_asked = j->tp->repair.is_asked;
 	j->tp->repair.is_wanted = j->tp->repair.must_report = false;
 	j->tp->repair.is_running = true;
+	/* This is asked only once, because each append makes a follower unsure for a moment. A new
+	 * leader epoch ends the job. */
+	x->trusts_log = !j->part->must_resume && !part_may_lack(j->part);
 	x->level = j->part->log->config.pack_level;
 	x->u.extent = j->remote.extent;
 	x->at = x->u.extent.start;

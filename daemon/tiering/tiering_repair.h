@@ -38,6 +38,7 @@ struct repair {
 	struct source own;	 /* the old range as a source */
 	struct old_range *range; /* the old range that contains `at`, or NULL */
 	int level;		 /* of zstd */
+	bool trusts_log;	 /* the local log was current when the repair began */
 	/* The local log is usable from here on, after the last corrupt batch that was found. */
 	int64_t local_start;
 	uint64_t local_pos;

@@ -26,6 +26,7 @@ static const struct failed_seed {
 	{ "growth", 104123221 },
 	{ "keys", 902141586 },
 	{ "keys", 902141591 },
+	{ "lost_objects", 104123249 },
 	{ "mirrors", 521281179 },
 	{ "mirrors", 902141195 },
 	{ "mixed", 244 },

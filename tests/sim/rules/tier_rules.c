@@ -214,12 +214,12 @@ static bool has_losses(struct program *p, unsigned leader)
 	return has;
 }
 
-/* Each request is so slow that the leader commits an upload during each attempt to repair. */
-static void a_follower_repairs_while_the_leader_uploads(struct program *p)
+/* Deletes all ranges. Only the keeper still has their records, because its store is `empty`. */
+static void lose_ranges(struct program *p, unsigned keeper, struct simbucket *empty)
 {
 	struct simcluster *c = p->c;
-	unsigned leader = script_leader(c, "t", 0), keeper = script_another(c, leader, leader);
-	struct simbucket *store = c->fleet.store, *empty = simbucket_new(1, &c->fleet.now_us);
+	unsigned leader = script_leader(c, "t", 0);
+	struct simbucket *store = c->fleet.store;
 
 	program_sleep(p, SETTLE_US);
 	c->fleet.v[keeper].store = empty;
@@ -233,6 +233,42 @@ static void a_follower_repairs_while_the_leader_uploads(struct program *p)
 	for (const char *key = NULL; (key = simbucket_next(store, key));)
 		if (strstr(key, ".data.zst"))
 			simbucket_remove(store, key);
+}
+
+/* The follower has a record whose commit it awaits, for as long as its repair takes. */
+static void a_follower_repairs_during_an_append(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned leader = script_leader(c, "t", 0), keeper = script_another(c, leader, leader);
+	struct simbucket *store = c->fleet.store, *empty = simbucket_new(1, &c->fleet.now_us);
+	char report[40];
+
+	lose_ranges(p, keeper, empty);
+	MUST(p, !program_config(p, &c->fleet.v[leader], "t", "local.retention.ms=-2\n"));
+	c->fleet.v[keeper].store = store;
+	rules_restart(p, keeper, false);
+	simbucket_free(empty);
+	program_sleep(p, SETTLE_US);
+	simbucket_faults(store)->min_us = simbucket_faults(store)->max_us = 50000;
+	MUST(p, !program_administer(p, "control", "repair-store\n"));
+	/* The leader then asks the followers. */
+	UNTIL(p, script_saw(c, "has no copy"));
+	program_sleep(p, 20000);
+	script_isolate(c, script_another(c, leader, keeper), true);
+	append(p, leader, "b\n");
+	program_sleep(p, 10LL * SETTLE_US);
+	snprintf(report, sizeof(report), "broker %u has no copy", keeper + 1);
+	MUST(p, !script_saw(c, report) && !has_losses(p, leader));
+}
+
+/* Each request is so slow that the leader commits an upload during each attempt to repair. */
+static void a_follower_repairs_while_the_leader_uploads(struct program *p)
+{
+	struct simcluster *c = p->c;
+	unsigned leader = script_leader(c, "t", 0), keeper = script_another(c, leader, leader);
+	struct simbucket *store = c->fleet.store, *empty = simbucket_new(1, &c->fleet.now_us);
+
+	lose_ranges(p, keeper, empty);
 	simbucket_faults(store)->min_us = 5000;
 	simcluster_program(c, append_constantly, leader);
 	program_sleep(p, 4LL * SETTLE_US);
@@ -450,6 +486,7 @@ static const struct script all[] = {
 	RULE(a_sweep_spares_the_ranges_of_a_corrupt_manifest, 1),
 	RULE(eviction_finds_a_truncated_range, 1),
 	RULE(a_replica_with_another_store_evicts_nothing, 3),
+	RULE(a_follower_repairs_during_an_append, 3),
 	RULE(a_follower_repairs_while_the_leader_uploads, 3),
 	RULE(a_missing_object_needs_current_metadata, 3),
 	RULE(a_diverged_leader_continues_from_the_store, 5),
