@@ -26,5 +26,8 @@ bool part_is_beyond_repair(const struct be_partition *p);
 
 /* A response to a repair request that has this length is a refusal. It contains the offset. */
 #define PART_REFUSAL_LEN 8U
+/* One of this length precedes batches that may lack tombstones. It contains the offset, and the
+ * offset up to which the sender has removed tombstones. */
+#define PART_PURGED_LEN 16U
 
 #endif

@@ -9,7 +9,8 @@
  *
  * A replica whose compaction lags could supply values whose tombstones this one has removed. The
  * request therefore says up to where that has happened, and the other replica stays silent until
- * it has compacted as far.
+ * it has compacted as far. If the other replica is the one that has removed tombstones, it says up
+ * to where, and the store may have to fetch the earlier records too (store/repair.c).
  *
  * A corrupt tail: a follower must read its leader epochs to compare its log with the leader's. If
  * it cannot, its high watermark never reaches the corruption. It then truncates the batches that it
@@ -24,6 +25,7 @@
 #include "lib/base/log.h"
 #include "lib/base/time/backoff.h"
 #include "store/copy.h"
+#include "store/log/clean.h"
 #include "store/repair_schedule.h"
 #include "store/replica/tombstones.h"
 
@@ -219,7 +221,7 @@ int part_purged_end(struct be_partition *p, int64_t offset, int64_t *ret)
 	int r = p->log->lack_cnt ? 0 : tombstones_removed_end(p->log, offset, &end);
 
 	part_may_block(all, was);
-	*ret = end > offset ? end : 0;
+	*ret = p->log->lack_cnt ? 0 : MAX(end > offset ? end : 0, store_refetch_end(p->log));
 	return r;
 }
 
@@ -330,6 +332,13 @@ void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, si
 			on_refusal(p->replica, node);
 		return;
 	}
+	store_on_repair_source(all->store, log, node);
+	if (len == PART_PURGED_LEN) {
+		if ((int64_t)le64_load(batches) == offset)
+			store_on_purged(all->store, log,
+					(int64_t)le64_load((const uint8_t *)batches + 8));
+		return;
+	}
 	is_value = log->lack_cnt > 0;
 	was = part_may_block(all, true);
 	r = is_value ? 0 : part_rebuild_on_export(p->replica, batches, len);
@@ -368,6 +377,27 @@ static int export_committed(struct be_partition *p, int64_t offset, struct buf *
 	}
 }
 
+/* Sends the notice that precedes an export which may lack tombstones. */
+static int announce_purge(struct be_partition *p, uint32_t node, int64_t offset,
+			  const struct buf *export)
+{
+	const struct part_events *events = &p->topic->all->events;
+	uint8_t notice[PART_PURGED_LEN];
+	struct copy_reader reader;
+	int64_t end;
+	int r = copy_reader_init(&reader, export->data, export->len);
+
+	if (r || reader.cleaned_ms != CLEAN_PURGED)
+		return r;
+	r = tombstones_removed_end(p->log, reader.next, &end);
+	if (r)
+		return r;
+	le64_store(notice, (uint64_t)offset);
+	le64_store(notice + 8, (uint64_t)end);
+	events->mend(events->ctx, p, node, notice, sizeof(notice));
+	return 0;
+}
+
 void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t purged_end)
 {
 	struct parts *all = p->topic->all;
@@ -380,7 +410,7 @@ void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t
 	buf_init(&b);
 	/* Blocking is acceptable, because repair requests are small and rare. */
 	was = part_may_block(all, true);
-	r = export_committed(p, offset, &b);
+	r = export_committed(p, offset, &b) ?: announce_purge(p, node, offset, &b);
 	part_may_block(all, was);
 	if (r == -ENODATA || r == -ESTALE || (r == -EIO && offset >= p->log->start_offset)) {
 		buf_reset(&b);

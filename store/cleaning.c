@@ -230,7 +230,7 @@ static void clean_give_up(struct store *s, int err)
 	if (err == -EIO)
 		LOG_AT(LOG_ERROR, part->plog->dir, err, "cannot be %s: %s", what,
 		       part->plog->fault);
-	else
+	else if (err != -ECANCELED)
 		LOG_AT(LOG_WARN, part->plog->dir, err, "cannot be %s now", what);
 	if ((s->clean.cleaner && cleaner_stop(s->clean.cleaner)) ||
 	    (s->clean.packing && packing_forget(s->clean.packing)) ||

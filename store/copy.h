@@ -50,6 +50,7 @@ MUST_CHECK int plog_import(struct plog *p, int64_t now_ms, const void *data, siz
 struct copy_reader {
 	int64_t from, next;	/* the export covers the offsets [from, next) */
 	bool is_cleaned;	/* compaction may have removed records from it */
+	int64_t cleaned_ms;	/* the field at position 32 */
 	struct batch_head head; /* header of the current batch */
 	const uint8_t *descs, *values;
 	size_t descs_len, values_len;

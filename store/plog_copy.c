@@ -617,6 +617,7 @@ int copy_reader_init(struct copy_reader *r, const void *data, size_t len)
 	*r = (struct copy_reader){ .from = in.head.from,
 				   .next = in.head.next,
 				   .is_cleaned = in.head.cleaned_ms != COPY_WHOLE,
+				   .cleaned_ms = in.head.cleaned_ms,
 				   .descs = in.descs,
 				   .values = in.values,
 				   .descs_len = in.head.descs_len,

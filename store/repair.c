@@ -14,6 +14,13 @@
  *
  * A segment's range includes any missing segments that follow it. If their records do not fit, the
  * rest of the range becomes a placeholder (repair_schedule.h), which is repaired next.
+ *
+ * The other replica may have removed tombstones that this log has lost before it applied them.
+ * Nothing then says which of the earlier values here are deleted. The repair therefore turns into a
+ * *refetch*: it rewrites each segment from the log start to the corrupt one, and takes all records
+ * from replicas that have applied those tombstones. The corrupt segment comes last, so a restart
+ * finds the corruption again and starts over. A segment that no other replica can supply keeps its
+ * records.
  */
 #include "lib/base/log.h"
 #include "store/copy.h"
@@ -35,6 +42,7 @@ enum repair_state { M_BEGIN, M_COPY, M_WAIT, M_SYNC, M_DIR };
 struct mending {
 	struct plog *p;
 	struct segment *seg; /* holds a reference */
+	int64_t broken_base; /* of the corrupt segment; in a refetch, `seg` can be an earlier one */
 	enum repair_state state;
 	struct rewrite w;
 	struct clean_map no_keys;
@@ -54,7 +62,24 @@ struct mending {
 	int64_t until;	   /* M_WAIT: end of the requested range */
 	int64_t since_ms;  /* monotonic time of the last progress */
 	uint64_t fetched;  /* bytes received from other replicas */
+
+	int64_t applied_end; /* the log has no value that a tombstone before this offset deletes */
+	uint32_t source;     /* the replica that has responded last, or 0 */
+	bool is_refetch;     /* no old batch is copied */
+	bool is_canceled;    /* another rewrite is to follow at once */
+	bool got_dirty;	     /* an export was not completely compacted */
+	bool got_purged;     /* the last export may lack tombstones */
 };
+
+static struct refetch *refetch_of(const struct mending *m)
+{
+	return &store_part_of(m->p)->refetch;
+}
+
+static int64_t segment_end(const struct plog *p, const struct segment *seg)
+{
+	return p->segs[plog_seg_of_offset(p, seg->base_offset) + 1]->base_offset;
+}
 
 /* Returns the first segment that needs a rewrite, or NULL. */
 static struct segment *find_broken(const struct plog *p)
@@ -71,13 +96,14 @@ bool mending_find(struct plog *p, int64_t *ret_end)
 
 	if (!seg)
 		return false;
-	*ret_end = p->segs[plog_seg_of_offset(p, seg->base_offset) + 1]->base_offset;
+	*ret_end = segment_end(p, seg);
 	/* Records past the high watermark may still be truncated. */
 	return *ret_end <= p->watermark;
 }
 
 int mending_new(struct plog *p, struct mending **ret)
 {
+	const struct refetch *refetch = &store_part_of(p)->refetch;
 	struct segment *seg = find_broken(p);
 	struct mending *m;
 
@@ -88,10 +114,13 @@ int mending_new(struct plog *p, struct mending **ret)
 	if (!m)
 		return -ENOMEM;
 	m->p = p;
-	m->seg = seg;
+	m->broken_base = seg->base_offset;
 	/* Make one attempt. store_retry_repair() starts the next. */
 	seg->is_broken = false;
-	segment_ref(seg);
+	m->is_refetch =
+		seg->base_offset < refetch->purged_end && refetch->next < segment_end(p, seg);
+	m->seg = m->is_refetch ? p->segs[plog_seg_of_offset(p, refetch->next)] : seg;
+	segment_ref(m->seg);
 	buf_init(&m->meta);
 	buf_init(&m->values);
 	rewrite_init(&m->w, p);
@@ -115,14 +144,56 @@ void mending_free(struct mending *m)
 
 int64_t mending_lacks(const struct mending *m)
 {
-	return m->state == M_WAIT && !m->is_refused ? m->next : -1;
+	return m->state == M_WAIT && !m->is_refused && !m->is_canceled ? m->next : -1;
+}
+
+/* The attempt to repair the corrupt segment continues with another rewrite. */
+static void continue_attempt(const struct mending *m)
+{
+	struct segment *seg = m->p->segs[plog_seg_of_offset(m->p, m->broken_base)];
+
+	seg->is_broken |= seg->damage > 0;
+}
+
+static void cancel(struct store *s, struct mending *m)
+{
+	m->is_canceled = true;
+	continue_attempt(m);
+	s->clean.due_ms = s->mono_ms;
 }
 
 void mending_refuse(struct store *s, struct mending *m)
 {
 	PRE(m->state == M_WAIT);
+	if (m->is_refetch) {
+		refetch_of(m)->next = m->rule.drop_from;
+		cancel(s, m);
+		return;
+	}
 	m->is_refused = m->seg->is_lost = true;
 	s->clean.due_ms = s->mono_ms;
+}
+
+void mending_set_source(struct mending *m, uint32_t node)
+{
+	/* The previous source may have supplied values that the log had already removed. */
+	if (m->fetched && node != m->source)
+		m->applied_end = refetch_of(m)->purged_end;
+	m->source = node;
+}
+
+bool mending_on_purged(struct store *s, struct mending *m, int64_t purged_end)
+{
+	PRE(m->state == M_WAIT);
+	if (MIN(purged_end, m->until) <= m->applied_end)
+		return false;
+	LOG_AT(LOG_INFO, m->p->dir, 0,
+	       "broker %u has removed tombstones that this replica has lost: fetching the offsets "
+	       "before %lld again",
+	       m->source, (long long)m->rule.drop_from);
+	*refetch_of(m) = (struct refetch){ .purged_end = purged_end };
+	cancel(s, m);
+	return true;
 }
 
 void mending_skip(struct store *s, struct mending *m, int64_t offset)
@@ -172,6 +243,30 @@ static int reconstruct_head(struct mending *m, uint32_t idx, struct segment_head
 	return 0;
 }
 
+static bool is_applied(int64_t cleaned_ms)
+{
+	return cleaned_ms != CLEAN_PARTLY && cleaned_ms != CLEAN_NEVER_WHOLE;
+}
+
+/* Compaction goes through the segments in order, so a later one vouches for a lost header. */
+static int find_applied_end(struct mending *m, int64_t needed_end)
+{
+	struct plog *p = m->p;
+
+	m->applied_end = refetch_of(m)->purged_end;
+	for (uint32_t i = 0; i + 1 < p->seg_cnt && m->applied_end < needed_end; i++) {
+		struct segment *seg = p->segs[i];
+		int r = segment_load(seg);
+
+		if (r == -EIO || (!r && seg->bad_head))
+			continue;
+		if (r || !seg->generation || !is_applied(seg->created_ms))
+			return r;
+		m->applied_end = MAX(m->applied_end, p->segs[i + 1]->base_offset);
+	}
+	return 0;
+}
+
 static int step_begin(struct mending *m)
 {
 	struct plog *p = m->p;
@@ -191,8 +286,11 @@ static int step_begin(struct mending *m)
 		r = segment_load(p->segs[idx + 1]);
 	if (!r && m->is_meta_lost)
 		r = reconstruct_head(m, idx, &h);
+	if (!r)
+		r = find_applied_end(m, p->segs[idx + 1]->base_offset);
 	if (r)
 		return r;
+	m->is_meta_lost |= m->is_refetch;
 	h.created_ms = CLEAN_PARTLY;
 	m->next = seg->base_offset;
 	m->pos = h.base_pos;
@@ -287,6 +385,9 @@ static int copy_end(struct mending *m, bool is_torn)
 	/* The segment may have received no batch. A corrupt header has only an estimate. */
 	settle_base_pos(m, next->bad_head ? m->pos : next->base_pos);
 	r = rewrite_flush(&m->w);
+	/* Without the mark, a follower that has missed these tombstones would go unnoticed. */
+	if (!r && m->is_refetch && m->got_purged && !m->got_dirty)
+		r = rewrite_set_created(&m->w, CLEAN_PURGED);
 	if (r)
 		return r;
 	m->state = M_SYNC;
@@ -365,6 +466,10 @@ static int step_replace(struct mending *m)
 		return r;
 	LOG_AT(LOG_INFO, m->p->dir, 0, "repaired segment %lld with %llu bytes from another broker",
 	       (long long)m->seg->base_offset, (unsigned long long)m->fetched);
+	if (m->is_refetch) {
+		refetch_of(m)->next = m->rule.drop_from;
+		continue_attempt(m);
+	}
 	return 0;
 }
 
@@ -383,6 +488,8 @@ int mending_step(struct store *s, struct mending *m, struct disk_req *ret_req, b
 		r = step_copy(m);
 		break;
 	case M_WAIT:
+		if (m->is_canceled)
+			return -ECANCELED;
 		if (m->is_refused || s->mono_ms - m->since_ms >= WAIT_MS)
 			return -ENODATA;
 		s->clean.due_ms = s->mono_ms + POLL_MS;
@@ -441,8 +548,9 @@ static int put_fetched(struct mending *m, const struct copy_reader *r)
 	/* An export from the bucket can start before the requested offset. */
 	if (h->base_offset + h->cnt <= m->next)
 		return 0;
-	if (m->until == m->rule.drop_from && m->w.out.meta_pos > FORMAT_HEAD_LEN &&
-	    is_overflow(m, h))
+	/* A placeholder must not hide the records of an intact segment. */
+	if (m->seg->base_offset == m->broken_base && m->until == m->rule.drop_from &&
+	    m->w.out.meta_pos > FORMAT_HEAD_LEN && is_overflow(m, h))
 		return split(m);
 	return put(m, r->descs + r->at - h->total_len, r->values + r->values_at - h->data_len, h);
 }
@@ -460,6 +568,11 @@ int mending_put(struct store *s, struct mending *m, const void *data, size_t len
 	/* This is the response to an earlier request. */
 	if (r.from > m->next || r.next <= m->next)
 		return -ERANGE;
+	m->got_dirty |= !r.is_cleaned || !is_applied(r.cleaned_ms);
+	m->got_purged = r.cleaned_ms == CLEAN_PURGED;
+	/* A broker of wire version 11 does not say how far it has removed tombstones. */
+	if (m->got_purged && r.next > m->applied_end && mending_on_purged(s, m, m->rule.drop_from))
+		return -ECANCELED;
 	while (!err && m->next < m->until && (err = copy_reader_next(&r)) > 0 &&
 	       r.head.base_offset < m->until)
 		err = put_fetched(m, &r);

@@ -217,6 +217,23 @@ int store_mend(struct store *s, struct plog *p, int64_t offset, const void *data
 
 /* ---- Progress ---- */
 
+int64_t store_refetch_end(struct plog *p)
+{
+	return store_part_of(p)->refetch.purged_end;
+}
+
+void store_on_repair_source(struct store *s, struct plog *p, uint32_t node)
+{
+	if (!p->lack_cnt)
+		mending_set_source(s->clean.mending, node);
+}
+
+void store_on_purged(struct store *s, struct plog *p, int64_t purged_end)
+{
+	if (!p->lack_cnt)
+		mending_on_purged(s, s->clean.mending, purged_end);
+}
+
 void store_on_refused(struct store *s, struct plog *p)
 {
 	if (p->lack_cnt)
@@ -272,6 +289,7 @@ static void finish(struct plog *p)
 {
 	p->is_damaged = false;
 	p->fault = "";
+	store_part_of(p)->refetch = (struct refetch){ 0 };
 	/* A compaction in progress depends on the segments that it has skipped. */
 	for (uint32_t i = 0; i < p->seg_cnt && !store_part_of(p)->cleaning; i++)
 		p->segs[i]->set_aside = false;

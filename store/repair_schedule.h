@@ -13,8 +13,9 @@
  * A suspect active segment is closed first, so only closed segments are repaired. A missing segment
  * gets a *placeholder*, which is a segment with a corrupt header and no contents.
  *
- * No step removes an intact batch. Values are overwritten only with bytes that match the local
- * checksum, and a rewrite replaces a segment only when it has every record of the range.
+ * No step removes an intact batch, unless another replica's compaction has removed it too. Values
+ * are overwritten only with bytes that match the local checksum, and a rewrite replaces a segment
+ * only when it has every record of the range.
  */
 #ifndef TOPICFS_STORE_REPAIR_SCHEDULE_H
 #define TOPICFS_STORE_REPAIR_SCHEDULE_H
@@ -28,8 +29,14 @@ void store_find_missing(struct store *s, struct plog *p);
 /* Advances the repair; call it periodically while p->is_damaged. Returns the offset from which
  * another replica should send records, or -1 if none are needed now. May block. */
 int64_t store_lacks(struct store *s, struct plog *p);
+/* The offset up to which that replica must have compacted its log for a refetch, or 0. */
+int64_t store_refetch_end(struct plog *p);
+/* Call before passing on a response about the offset from store_lacks(). */
+void store_on_repair_source(struct store *s, struct plog *p, uint32_t node);
+/* That replica may lack tombstones from this offset on, and has removed them up to purged_end. */
+void store_on_purged(struct store *s, struct plog *p, int64_t purged_end);
 /* Uses an export that contains the offset from store_lacks(). Fails with -EBADMSG or -ERANGE if the
- * export is corrupt or has other records, or with a disk error. */
+ * export is corrupt or has other records, -ECANCELED if a refetch begins, or a disk error. */
 MUST_CHECK int store_mend(struct store *s, struct plog *p, int64_t offset, const void *data,
 			  size_t len);
 /* No replica supplies the last of p->lacks. Continues with the others. */

@@ -183,6 +183,12 @@ struct part {
 	int64_t erase_end;  /* store_erase_log(): the records before it are due */
 	int64_t hold_offset;  /* tombstones_hold(); 0: none */
 	struct plog *dropped; /* owned; the last copy of dropped_keep(), or NULL */
+
+	/* See repair.c. It is all zeros unless the log is corrupt. */
+	struct refetch {
+		int64_t purged_end; /* its sources must have compacted their logs up to here */
+		int64_t next;	    /* the segments before this offset are done */
+	} refetch;
 };
 
 /* Growth of the ring file. RING_MARK: it is there, and the checkpoint is to say so. */
@@ -676,6 +682,10 @@ bool mending_is_committed(const struct mending *m);
 int64_t mending_lacks(const struct mending *m);
 /* No replica has those records. The next step fails. */
 void mending_refuse(struct store *s, struct mending *m);
+/* These two are called while mending_lacks() has an offset; see store_on_repair_source() and
+ * store_on_purged(). The second returns whether it has canceled the rewrite. */
+void mending_set_source(struct mending *m, uint32_t node);
+bool mending_on_purged(struct store *s, struct mending *m, int64_t purged_end);
 /* The records before this offset are not needed. */
 void mending_skip(struct store *s, struct mending *m, int64_t offset);
 /* Takes an export from there on. -EBADMSG, -ERANGE: it is none; errors of the disk. */

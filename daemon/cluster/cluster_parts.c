@@ -155,6 +155,8 @@ static void send_repair_response(void *ctx, struct be_partition *p, uint32_t nod
 {
 	struct cluster *c = cluster_of(ctx);
 
+	if (len == PART_PURGED_LEN && metadata_version(host_metadata(c->host)) < SINCE_PURGED_END)
+		return;
 	wire_put_mend(&c->out, address_of(c, p));
 	cluster_send_with(c, node, batches, len);
 }

@@ -120,16 +120,27 @@ int rewrite_flush(struct rewrite *w)
 	return 0;
 }
 
-static int set_has_batches(struct rewrite *w)
+static int write_head(struct rewrite *w)
 {
 	struct buf b = { 0 };
 	int r;
 
-	w->seg->has_batches = w->head.has_batches = true;
 	format_put_head(&b, &w->head);
 	r = buf_err(&b) ?: disk_write(w->p->disk, w->seg->meta_fd, b.data, b.len, 0);
 	buf_fini(&b);
 	return r;
+}
+
+static int set_has_batches(struct rewrite *w)
+{
+	w->seg->has_batches = w->head.has_batches = true;
+	return write_head(w);
+}
+
+int rewrite_set_created(struct rewrite *w, int64_t created_ms)
+{
+	w->seg->created_ms = w->head.created_ms = created_ms;
+	return write_head(w);
 }
 
 int rewrite_end(struct rewrite *w, struct segment *old)

@@ -42,6 +42,8 @@ MUST_CHECK int rewrite_begin(struct rewrite *w, const struct segment *old,
 			     const struct segment_head *as);
 /* Changes base_pos of the new segment, which must have no batch yet. */
 void rewrite_set_base_pos(struct rewrite *w, uint64_t pos);
+/* Changes created_ms of the new segment. Call it after the last flush. */
+MUST_CHECK int rewrite_set_created(struct rewrite *w, int64_t created_ms);
 /* Writes the contents of w->out to the files. */
 MUST_CHECK int rewrite_flush(struct rewrite *w);
 /* Call this after the last flush. It completes the header, and deletes the old index, which does

@@ -180,6 +180,8 @@ static void an_emptied_copy_is_repaired(struct program *p)
 
 /* ---- A repair from replicas whose compaction lags ---- */
 
+#define KEY_CNT ('z' - 'a' + 1U)
+
 static void put_key(struct program *p, char key, const char *value)
 {
 	char path[32];
@@ -197,14 +199,14 @@ static bool has_purged(struct program *p, unsigned i)
 	       end;
 }
 
-static void a_repair_brings_back_no_deleted_key(struct program *p)
+/* Key 0 has a value in the first segment, and a tombstone in a later one. Only the brokers in the
+ * mask compact on their own, and they remove both. */
+static void delete_key(struct program *p, unsigned compacting)
 {
 	struct simcluster *c = p->c;
-	struct buf got = { 0 };
-	struct files f;
 
 	for (unsigned i = 0; i < c->cnt; i++) {
-		c->fleet.v[i].options.config.clean_check_ms = i ? 3600000 : 100;
+		c->fleet.v[i].options.config.clean_check_ms = compacting >> i & 1 ? 100 : 3600000;
 		c->fleet.v[i].options.config.request_timeout_ms = 1000;
 		rules_restart(p, i, false);
 		EVENTUALLY(p, script_copy(c, "t", 0, i) == IN_SYNC);
@@ -218,24 +220,127 @@ static void a_repair_brings_back_no_deleted_key(struct program *p)
 		if (key == 'm')
 			script_put(p, "t/all.json", "{\"key\":\"0\",\"value\":null}\n");
 	}
-	EVENTUALLY(p, has_purged(p, 0));
-	MUST(p, !rules_log(p, "t", 1)->segs[0]->generation);
-	f = simdamage_files(rules_log(p, "t", 0));
-	simcluster_end(c, 0);
-	UNTIL(p, !c->fleet.v[0].is_up);
-	simdamage_apply(c, 0, &f, 0, simdamage_kind("only_header"));
-	script_start(p, 0);
-	EVENTUALLY(p, c->fleet.v[0].is_mounted &&
+	for (unsigned i = 0; i < c->cnt; i++)
+		EVENTUALLY(p, !(compacting >> i & 1) || has_purged(p, i));
+	for (unsigned i = 0; i < c->cnt; i++)
+		MUST(p, compacting >> i & 1 || !rules_log(p, "t", i)->segs[0]->generation);
+}
+
+/* Corrupts the segment with that offset, while the broker is down. */
+static void corrupt(struct program *p, unsigned i, int64_t offset, const char *damage)
+{
+	const struct plog *log = rules_log(p, "t", i);
+	struct files f = simdamage_files(log);
+	int idx = 0;
+
+	while (log->segs[idx + 1]->base_offset <= offset)
+		idx++;
+	simcluster_end(p->c, i);
+	UNTIL(p, !p->c->fleet.v[i].is_up);
+	simdamage_apply(p->c, i, &f, idx, simdamage_kind(damage));
+	script_start(p, i);
+}
+
+/* Reads the log of broker 0. Returns the number of keys that were not deleted, or 0 on failure. */
+static unsigned count_values(struct program *p)
+{
+	struct buf got = { 0 };
+	unsigned cnt = 0;
+
+	if (p->c->fleet.v[0].is_mounted && !script_cat(p, 0, NODE_TOPICS, "t/0@0..latest", &got))
+		for (size_t i = 0; i < got.len; i++)
+			cnt += got.data[i] == 'v';
+	buf_fini(&got);
+	return cnt;
+}
+
+/* Waits for the repair of broker 0, whose own log must then have the other keys. */
+static void expect_keys(struct program *p)
+{
+	struct buf got = { 0 };
+
+	EVENTUALLY(p, p->c->fleet.v[0].is_mounted &&
 			      !script_cat(p, 0, NODE_TOPICS, "t/0@0..latest", &got) &&
-			      script_saw(c, "repaired segment 0") && is_repaired(p, 0, 0));
-	buf_reset(&got);
+			      script_saw(p->c, "repaired segment") && is_repaired(p, 0, 0));
 	MUST(p, !script_cat(p, 0, NODE_TOPICS, "t/0@0..latest", &got));
 	MUST(p, !memmem(got.data, got.len, "deleted", strlen("deleted")));
+	MUST(p, count_values(p) == KEY_CNT);
 	buf_fini(&got);
+}
+
+static void a_repair_brings_back_no_deleted_key(struct program *p)
+{
+	delete_key(p, 1U << 0);
+	corrupt(p, 0, 0, "only_header");
+	expect_keys(p);
+}
+
+/* ---- A repair from replicas that have removed a lost tombstone ---- */
+
+#define TOMBSTONE_OFFSET ('m' - 'a' + 2)
+#define REFETCH_TEXT "has removed tombstones that this replica has lost"
+
+static void read_everything(struct program *p)
+{
+	EVENTUALLY(p, count_values(p));
+}
+
+static void lose_tombstone(struct program *p, const char *damage)
+{
+	delete_key(p, ~(1U << 0));
+	corrupt(p, 0, TOMBSTONE_OFFSET, damage);
+	expect_keys(p);
+}
+
+static void a_lost_tombstone_still_deletes_its_key(struct program *p)
+{
+	lose_tombstone(p, "only_header");
+}
+
+static void a_missing_tombstone_still_deletes_its_key(struct program *p)
+{
+	lose_tombstone(p, "no_segment");
+}
+
+static void a_refetch_survives_a_power_loss(struct program *p)
+{
+	delete_key(p, ~(1U << 0));
+	corrupt(p, 0, TOMBSTONE_OFFSET, "only_header");
+	simcluster_program(p->c, read_everything, 0);
+	UNTIL(p, script_saw(p->c, "repaired segment 0"));
+	rules_restart(p, 0, true);
+	expect_keys(p);
+}
+
+static void a_refetch_keeps_the_only_intact_copy(struct program *p)
+{
+	delete_key(p, ~(1U << 0));
+	corrupt(p, 0, TOMBSTONE_OFFSET, "only_header");
+	/* The others notice this only when they are asked for the segment, and then refuse it. */
+	for (unsigned i = 1; i < p->c->cnt; i++) {
+		struct files f = simdamage_files(rules_log(p, "t", i));
+
+		simdamage_apply(p->c, i, &f, 0, simdamage_kind("empty_data"));
+	}
+	EVENTUALLY(p, count_values(p) == KEY_CNT);
+	MUST(p, script_saw(p->c, "no replica has an intact copy of offset 0"));
+}
+
+static void an_applied_tombstone_needs_no_refetch(struct program *p)
+{
+	delete_key(p, ~0U);
+	corrupt(p, 0, TOMBSTONE_OFFSET, "only_header");
+	expect_keys(p);
+	MUST(p, !script_saw(p->c, REFETCH_TEXT));
 }
 
 static const struct script all[] = {
 	RULE(a_repair_brings_back_no_deleted_key, 3),
+	RULE(a_lost_tombstone_still_deletes_its_key, 3),
+	RULE(a_missing_tombstone_still_deletes_its_key, 3),
+	RULE(a_refetch_survives_a_power_loss, 3),
+	RULE(a_refetch_keeps_the_only_intact_copy, 3),
+	RULE(an_applied_tombstone_needs_no_refetch, 3),
 	RULE(a_running_broker_repairs_an_emptied_segment, 3),
 	RULE(an_emptied_segment_is_repaired_after_a_restart, 3),
 	RULE(an_emptied_copy_is_repaired, 3),
