@@ -15,7 +15,8 @@
  *  - If a broker has looked up a directory for a stat(), the GETATTR of that same call gets the
  *    attributes from the lookup.
  *
- * All other calls, and all callers that this process may not inspect, get a broker's answer.
+ * All other calls, and all callers that this process may not inspect, get a broker's answer. So do
+ * paths with `..`, which the kernel resolves itself: no request would name the directory before it.
  */
 #include "fusefs/thin/thin_impl.h"
 

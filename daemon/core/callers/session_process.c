@@ -11,6 +11,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/capability.h>
 #include <signal.h>
 #include <stdio.h>
@@ -26,6 +27,8 @@
 #define NAMESPACE_LEVELS 33
 /* The fixed inode number of the initial PID namespace. */
 #define INITIAL_PID_NAMESPACE 0xeffffffcU
+/* Every page size is a multiple of this. */
+#define PAGE_LEN_MIN 4096UL
 
 /* Returns the text after `name` in the first line that starts with it, or NULL. The caller frees
  * it. */
@@ -173,22 +176,48 @@ enum session_call session_call_of(int32_t tid)
 	return SESSION_CALL_OTHER;
 }
 
+/* Whether the path at this address of the thread has a `..` after another name, or is unreadable.
+ * It reads no page past the path, because that could be a mapping of this mount. */
+static bool may_ascend(int32_t tid, unsigned long address)
+{
+	char name[64], path[PATH_MAX];
+	bool is_complete = false;
+	size_t len = 0;
+	int fd;
+
+	session_proc_path(tid, "mem", name);
+	fd = open(name, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return true;
+	while (!is_complete && len < sizeof(path)) {
+		size_t want =
+			MIN(PAGE_LEN_MIN - (address + len) % PAGE_LEN_MIN, sizeof(path) - len);
+
+		if (pread(fd, path + len, want, (off_t)(address + len)) != (ssize_t)want)
+			break;
+		is_complete = memchr(path + len, '\0', want);
+		len += want;
+	}
+	close(fd);
+	return !is_complete || strstr(path, "/..");
+}
+
 enum session_lookup session_lookup_of(int32_t tid, int *ret_flags)
 {
 	struct system_call c;
 	const enum session_call found = read_call(tid, &c);
+	bool is_stat;
 
 	if (found != SESSION_CALL_OTHER)
 		return found == SESSION_CALL_RUNNING ? SESSION_LOOKUP_RUNNING
 						     : SESSION_LOOKUP_OTHER;
 	*ret_flags = (int)c.args[2];
-	if (c.number == SYS_openat)
-		return SESSION_LOOKUP_OPEN;
-	if (c.number == SYS_newfstatat ||
-	    (c.number == SYS_statx && !(c.args[2] & AT_STATX_DONT_SYNC) &&
-	     c.args[3] & STATX_BASIC_STATS))
-		return SESSION_LOOKUP_STAT;
-	return SESSION_LOOKUP_OTHER;
+	is_stat = c.number == SYS_newfstatat ||
+		  (c.number == SYS_statx && !(c.args[2] & AT_STATX_DONT_SYNC) &&
+		   c.args[3] & STATX_BASIC_STATS);
+	if ((!is_stat && c.number != SYS_openat) || may_ascend(tid, c.args[1]))
+		return SESSION_LOOKUP_OTHER;
+	return is_stat ? SESSION_LOOKUP_STAT : SESSION_LOOKUP_OPEN;
 }
 
 int32_t session_tgid(int32_t tid)

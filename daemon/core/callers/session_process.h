@@ -25,7 +25,8 @@ enum session_call {
  * a thread that is in execve() would block, while that thread may be waiting for this process. */
 enum session_call session_call_of(int32_t tid);
 enum session_lookup {
-	SESSION_LOOKUP_OTHER, /* or this process may not inspect the thread */
+	SESSION_LOOKUP_OTHER, /* or its path has a `..`, or this process may not inspect the thread
+			       */
 	SESSION_LOOKUP_RUNNING,
 	SESSION_LOOKUP_OPEN,
 	SESSION_LOOKUP_STAT, /* one that asks the file system for the attributes */

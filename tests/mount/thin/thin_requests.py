@@ -66,6 +66,9 @@ def check_changes():
         assert_errno("ENOENT", os.open, after(delete) + "/0", flags)
     assert_errno("ENOENT", os.stat, after(delete))
     assert_errno("ENOENT", os.chdir, after(delete))
+    for rest in "/..", "/../t/0", "/../../..":
+        assert_errno("ENOENT", os.stat, after(delete) + rest)
+        assert_errno("ENOENT", os.open, after(delete) + rest, os.O_RDONLY)
     os.mkdir(after(delete))
     assert_eq(os.stat(after(recreate)).st_ino, os.stat(topic("c")).st_ino)
     with opened(after(recreate), os.O_RDONLY) as fd:
