@@ -644,8 +644,10 @@ bool remote_lists(const struct fs *fs, const struct where *dir)
 
 void remote_list(struct fs_req *req, const struct where *dir)
 {
-	struct remote_req *a = forward_path(
-		req, dir, (struct fs_args){ FS_READDIR, .pos = req->in.pos, .size = req->in.size });
+	struct remote_req *a =
+		forward_path(req, dir,
+			     (struct fs_args){ FS_READDIR, .node = req->in.node, .pos = req->in.pos,
+					       .size = req->in.size });
 
 	if (a && dir->kind == NODE_TRANSACTIONS)
 		remote_transactions_list(a);
@@ -656,7 +658,7 @@ void remote_rmdir(struct fs_req *req, enum node_kind kind)
 	struct be_group *g =
 		kind == NODE_GROUPS ? be_group_find(req->fs->host, req->in.name) : NULL;
 	struct where dir = { .kind = kind, .group = g };
-	struct remote_req *a = forward_path(req, &dir, (struct fs_args){ .op = FS_RMDIR });
+	struct remote_req *a = forward_path(req, &dir, (struct fs_args){ FS_RMDIR, .node = kind });
 
 	if (a && g)
 		a->group = g->serial;

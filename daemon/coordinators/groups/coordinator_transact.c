@@ -54,6 +54,10 @@ int coordinator_check_offsets(struct coordinator *c, struct be_group *bg, const 
 	struct commit_line l;
 	int r = coord_begin_write(c, g, why);
 
+	if (!r && g->queue)
+		r = why_fail(why, -EMEDIUMTYPE,
+			     "the group is a queue, which has no offsets that a transaction could "
+			     "commit: write to ack after the commit");
 	if (!r && commits_by_reading(g)) {
 		snprintf(why->text, sizeof(why->text),
 			 "the group commits automatically; set commit=manual in its config to "

@@ -75,6 +75,11 @@ with Cluster() as cluster:
     for node in cluster:
         wait_until(lambda node=node: node.status("a")[0]["start"] == "3", 10, "records are gone")
     assert_eq(pids, [node.pid for node in cluster])
+    with opened(one.path(ID + "/control"), os.O_RDWR) as control:
+        os.write(control, b"begin")
+        for node in cluster:
+            assert_errno("EBUSY", os.rmdir, node.path(ID))
+            assert re.search(rb"EBUSY.* transactions/pay: ", node.read("errors")), node.number
     # After a broker crash, the error names the file by the path that the writer opened.
     with opened(two.path(ID + "/control"), os.O_RDWR) as control, \
             opened(two.path(ID + "/offsets/g"), os.O_WRONLY) as offsets:

@@ -65,6 +65,11 @@ with Broker() as broker:
                 assert_errno("ESTALE", os.write, control, b"commit")
             say(control, "abort")
         assert_eq((1, b"A\nB\n"), (committed("g", "in"), read("out/0")))
+        make_group("q", "mode=queue")
+        say(control, "begin")
+        assert_errno("EMEDIUMTYPE", write, "offsets/q", "in 0 1\n")
+        assert_errors_line("offsets/q: the group is a queue, which has no offsets")
+        say(control, "abort")
     for _ in range(2):
         broker.kill()
         broker.start()

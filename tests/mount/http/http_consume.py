@@ -291,6 +291,14 @@ with Broker() as broker, Web() as web:
     check_deletions_without_events()
     check_long_tail()
 
+    # A reload ends a stream, which has changed nothing.
+    events = Events(MESSAGES + "?from=latest")
+    events.idle_id()
+    run(TOPICFS, "reload", MNT, cwd="/")
+    rest = events.answer.read().decode()
+    events.http.close()
+    assert "lost the connection" in rest and "taken effect" not in rest, rest
+
     # A stream without a client is closed, and an open stream does not delay shutdown.
     def open_files():
         with open(MNT + "/metrics", encoding="utf-8") as f:
