@@ -18,6 +18,8 @@ import rows_queue
 from sides import MOUNTS, Failed, Mount, call
 
 LIMIT_S = 120
+REST_S, REST_TRIES = 0.5, 60
+SCALES = {"a tenth": 1, "topicfs": 10}
 TOKEN = "benchmark"
 # An index or a processor's cache may add this much to the cost of a unit.
 GROWTH_MAX = 2
@@ -103,30 +105,68 @@ def shell(variables, script, title):
         raise Failed(f"{title}: exit {code}: {err.strip()[-200:]}")
 
 
-def measure(bench, scale):
-    (setup, jobs), costs = read_jobs(), {}
+@contextlib.contextmanager
+def on_one_core():
+    """Otherwise the cost of a call varies threefold with where the scheduler puts its two ends."""
+    cores = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {max(cores)})
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, cores)
+
+
+def await_rest(pids):
+    """Keeps the background work that filling a broker has left out of the first jobs."""
+    for _ in range(REST_TRIES):
+        before = cpu_ns(pids)
+        time.sleep(REST_S)
+        if cpu_ns(pids) - before < REST_S * 1e9 / 20:
+            return
+
+
+def cost_of(job, functions, broker, thin, variables):
+    pids = [*broker.pids(), *thin.pids()]
+    place = {"M": thin.dir if job.interface == "thin" else broker.dir, "I": job.interface}
+    before = cpu_ns(pids), children_ns()
+    shell(variables | place, f"{functions}\n{job.script}", job.key)
+    spent = cpu_ns(pids) - before[0]
+    if job.interface == "command":
+        spent += children_ns() - before[1]
+    return spent / int(job.units.rstrip("N")) / (variables["N"] if "N" in job.units else 1)
+
+
+def measure(bench):
+    """Runs each job on one broker right after the other, so that both see the same machine."""
+    setup, jobs = read_jobs()
     functions, fill = setup.split("\n# Fill the broker.\n")
-    with servers(bench, pathlib.Path(bench.sub("growth"))) as (broker, thin, variables):
-        variables["N"] = scale
-        shell(variables, f"{functions}\n{fill}", "filling the broker")
-        pids = [*broker.pids(), *thin.pids()]
+    with on_one_core(), contextlib.ExitStack() as stack:
+        sides = {arm: stack.enter_context(servers(bench, pathlib.Path(bench.sub(f"growth{scale}"))))
+                 for arm, scale in SCALES.items()}
+        for arm, (broker, _, variables) in sides.items():
+            variables["N"] = SCALES[arm]
+            shell(variables, f"{functions}\n{fill}", "filling the broker")
+            await_rest(broker.pids())
+        costs = {arm: {} for arm in sides}
         for job in jobs:
-            place = {"M": thin.dir if job.interface == "thin" else broker.dir, "I": job.interface}
-            before = cpu_ns(pids), children_ns()
-            shell(variables | place, f"{functions}\n{job.script}", job.key)
-            spent = cpu_ns(pids) - before[0]
-            if job.interface == "command":
-                spent += children_ns() - before[1]
-            costs[job.key] = spent / int(job.units.rstrip("N")) / (scale if "N" in job.units else 1)
+            for arm, side in sides.items():
+                costs[arm][job.key] = cost_of(job, functions, *side)
     return costs
 
 
 def rows(bench, Row, Metric):
-    arms = {"a tenth": functools.partial(measure, bench, 1),
-            "topicfs": functools.partial(measure, bench, 10)}
+    unreported = {}
+
+    def take(arm):
+        if arm not in unreported:
+            unreported.update(measure(bench))
+        return unreported.pop(arm)
+
+    arms = {arm: functools.partial(take, arm) for arm in SCALES}
+    # A periodic sync or checkpoint can fall into a short job, but rarely twice into the same one.
     return [Row("growth", "growth", arms, [
         Metric(job.key, job.key, "ns", under="a tenth", most=job.most) for job in read_jobs()[1]],
-        rounds=1)]
+        rounds=3)]
 
 
 def administer(request, count):

@@ -20,6 +20,8 @@ DURABLE_STREAMS = (os.environ.get("DURABLE_STREAMS") or
 SUBSCRIBERS = 900
 MESSAGES = 100
 APPEND_BYTES = 256
+# In a shorter run, accepting 256 connections would be a large part of the result.
+APPEND_MIN_S = 1
 LIMIT_S = 30
 
 
@@ -90,7 +92,8 @@ def nats_subscriptions():
 def post(bench, port, path, pids, connections):
     before = cpu_ns(pids)
     run = bench.client("post", "--path", f"{port}/{path}", "--writers", connections,
-                       "--line", APPEND_BYTES, "--size", APPEND_BYTES, "--seconds", bench.seconds)
+                       "--line", APPEND_BYTES, "--size", APPEND_BYTES, "--seconds",
+                       max(float(bench.seconds), APPEND_MIN_S))
     return run | {"append": (cpu_ns(pids) - before) / run["ops"]}
 
 
@@ -146,7 +149,7 @@ def rows(bench):
                     "Durable Streams": lambda: durable_stream_posts(bench, connections)},
                    [Metric(f"synced POST of 256 B, {connections} connections", "rate", "/s",
                            under="Durable Streams", least=1.2),
-                    Metric("  CPU per append", "append", "ns", under="Durable Streams")], rounds=3)
+                    Metric("  CPU per append", "append", "ns", under="Durable Streams")], rounds=5)
 
     return [
         Row("group-pages", "http",
