@@ -109,7 +109,7 @@ fusefs/socket_CHECKS := socket_* thin_resume thin_service
 # The mount of a thin client.
 FOLDERS += fusefs/thin
 fusefs/thin_SRC := assume.c channel.c files.c listings.c locks.c loop.c names.c nodes.c \
-	outage.c recover.c read_ahead.c removers.c watch.c
+	outage.c recover.c read_ahead.c removers.c unsynced.c watch.c
 fusefs/thin_USES := $(fusefs_BELOW) lib/protocol fusefs
 fusefs/thin_CHECKS := thin_*
 

@@ -17,6 +17,7 @@
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/socket/reader_resume.h"
+#include "fusefs/write/conditional.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/produce.h"
 #include "fusefs/write/rdwr.h"
@@ -155,6 +156,18 @@ static void note_read(struct client *c, struct handle *h)
 	reader_note_read(h, c->q.pos, c->a.data);
 }
 
+static bool skips_close_sync(const struct fs *fs, const struct handle *h)
+{
+	const enum state_kind kind = kind_of(h);
+
+	if ((kind != STATE_APPENDER && kind != STATE_PRODUCER) || handle_is_gone(h))
+		return false;
+	if (!h->topic->syncs || h->topic->acks != BE_ACKS_ALL)
+		return true;
+	return kind == STATE_PRODUCER ? fs->remote != NULL
+				      : h->mode == READ_ANSWERS || is_conditional(h);
+}
+
 static void describe(struct client *c, struct handle *h, struct thin_response *a, struct buf *state)
 {
 	const bool needs_size = !h->can_write && !(h->kind == NODE_DATA && h->view.is_plain);
@@ -172,7 +185,8 @@ static void describe(struct client *c, struct handle *h, struct thin_response *a
 	a->traits |= (kind_of(h) == STATE_APPENDER ? THIN_APPENDS : 0) |
 		     (handle_is_gone(h) ? THIN_IS_GONE : 0) |
 		     (stream_is_bytewise(h) ? THIN_IS_BYTEWISE : 0) |
-		     (h->marks.fails_close ? THIN_FAILS_CLOSE : 0);
+		     (h->marks.fails_close ? THIN_FAILS_CLOSE : 0) |
+		     (skips_close_sync(c->fs, h) ? THIN_SKIPS_CLOSE_SYNC : 0);
 	a->held_len =
 		(uint32_t)(held_line_len(h) + (h->ops->produces ? producer_of(h)->tail.len : 0));
 	a->recovery = recovery_of(f, h);
@@ -330,6 +344,8 @@ static int take_state(struct client *c, struct handle *h)
 	if (kind == STATE_NONE || (uint8_t)text.text[1] != kind)
 		return -EBADMSG;
 	if (kind == STATE_PRODUCER) {
+		/* A close also waits for the writes of earlier connections. */
+		h->written.has_more_owners = true;
 		/* An fsync compares this size with the stored one. */
 		if (h->ops == &remote_file_ops)
 			((struct remote_file *)h->priv)->next = c->q.pos;

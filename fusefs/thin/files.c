@@ -27,6 +27,7 @@ static void set_poll(struct tm_channel *ch, struct fuse_pollhandle *ph)
 static void free_file(struct tm_file *f)
 {
 	buf_fini(&f->lock_owners);
+	buf_fini(&f->unsynced);
 	buf_fini(&f->ahead.bytes);
 	buf_fini(&f->doubtful);
 	buf_fini(&f->state);

@@ -15,6 +15,9 @@
 #define PIECE_LEN_MIN 256U
 #define DOUBTFUL_LEN 64U
 #define DELETED_TEXT "the topic or group of this open file was deleted"
+#define UNCONFIRMED_TEXT                                                                           \
+	"the connection to the broker was lost, so it is unknown whether the earlier writes are "  \
+	"on disk"
 
 /* ---- Following the responses ---- */
 
@@ -82,14 +85,60 @@ static void on_read(struct tm_file *f, const struct tm_call *c, size_t len)
 }
 
 /* A broker that has lost power can have less of a producer than it had accepted. */
-static int on_synced(struct tm_file *f, const struct tm_call *c)
+static int check_size(const struct tm_file *f, const struct tm_call *c)
 {
-	f->is_unsynced = false;
 	if (f->recovery != THIN_RESEND || !f->was_lost || f->frontier >= f->write_end)
 		return 0;
 	tm_note(c->m, c->req, f->path, -EIO,
 		"a failover has lost data: write it again from the file's current size");
 	return -EIO;
+}
+
+static int on_synced(struct tm_file *f, const struct tm_call *c)
+{
+	const int err = check_size(f, c);
+
+	f->is_unsynced = false;
+	if (!err)
+		tm_unsynced_on_sync(f);
+	return err;
+}
+
+/* A new process can get the lock owner of one that has ended, so a failure is remembered only while
+ * the process has another descriptor. */
+static void end_flush(struct tm_file *f, const struct tm_call *c, int err)
+{
+	if (!err || !c->req ||
+	    session_close_kind(fuse_req_ctx(c->req)->pid, f->ino) != SESSION_CLOSE_DUPLICATE)
+		tm_unsynced_remove(f, c->q.caller.lock_owner);
+}
+
+/* The broker has synced a producer, but has not waited for an appender's earlier records. */
+static int confirm_flush(const struct tm_file *f, const struct tm_call *c)
+{
+	if (!tm_unsynced_is_unconfirmed(f, c->q.caller.lock_owner))
+		return 0;
+	if (f->recovery == THIN_RESEND)
+		return check_size(f, c);
+	tm_note(c->m, c->req, f->path, -EHOSTUNREACH, UNCONFIRMED_TEXT);
+	return -EHOSTUNREACH;
+}
+
+static int on_flushed(struct tm_file *f, const struct tm_call *c, int err)
+{
+	err = err ?: confirm_flush(f, c);
+	end_flush(f, c, err);
+	return err;
+}
+
+/* Whether a successful write has stored records that a close must wait for. Call it before
+ * track_input(). */
+static bool leaves_unsynced(const struct tm_file *f, const struct tm_call *c,
+			    const struct thin_response *a)
+{
+	return (a->traits & THIN_APPENDS || a->recovery == THIN_RESEND) &&
+	       !(a->traits & THIN_SKIPS_CLOSE_SYNC) && !(c->q.file_flags & O_DSYNC) &&
+	       a->held_len < f->held.len + a->base.value;
 }
 
 static int on_response(struct tm_call *c, const struct thin_response *a)
@@ -102,6 +151,8 @@ static int on_response(struct tm_call *c, const struct thin_response *a)
 	f->traits = a->traits;
 	f->recovery = a->recovery;
 	f->frontier = a->frontier;
+	if (has_written && leaves_unsynced(f, c, a))
+		tm_unsynced_add(f, c->q.caller.lock_owner);
 	track_input(f, (struct word){ c->q.base.data.text, has_written ? a->base.value : 0 }, a);
 	if (has_written)
 		on_written(f, c, a->base.value);
@@ -111,6 +162,8 @@ static int on_response(struct tm_call *c, const struct thin_response *a)
 		on_read(f, c, a->base.data.len);
 	else if (op == FILES_FSYNC && c->q.op == THIN_BASIC && !err)
 		return on_synced(f, c);
+	else if (c->q.op == THIN_FLUSH)
+		return on_flushed(f, c, err);
 	return err;
 }
 
@@ -190,6 +243,10 @@ static void on_loss(struct tm_channel *ch)
 	if (buf_err(&f->state) || buf_err(&f->options))
 		f->recovery = THIN_LOST;
 	f->owes_sync_error |= f->recovery == THIN_RESUME && f->is_unsynced;
+	/* SOCKET_SYNCED may have arrived. */
+	if (f->traits & THIN_APPENDS && !f->is_unsynced)
+		tm_unsynced_on_sync(f);
+	tm_unsynced_on_loss(f);
 	f->needs_base = f->recovery == THIN_REJOIN && !(f->traits & THIN_IS_STREAM);
 	f->is_stale = f->recovery == THIN_REFRESH && (f->read_end || f->was_written);
 	f->is_cut |= f->is_stale && f->was_written;
@@ -226,6 +283,8 @@ static void on_failure(struct tm_call *c, int err)
 	struct tm_file *f = ch->file;
 	const bool is_write = c->q.base.op == FILES_WRITE;
 
+	if (c->q.op == THIN_FLUSH)
+		end_flush(f, c, err);
 	if (f->recovery == THIN_RESEND) {
 		f->is_append_in_doubt |= c->is_in_doubt;
 		return;
@@ -290,6 +349,18 @@ static bool repeats_doubtful(struct tm_file *f, struct word data)
 	return true;
 }
 
+static bool answer_flush(const struct tm_file *f, const struct tm_call *c, struct thin_response *a)
+{
+	if (!f->channel->must_reopen || f->held.len)
+		return false;
+	if (f->traits & THIN_FAILS_CLOSE)
+		return refuse(a, -EBADMSG, "an earlier line of this open file was rejected");
+	if (!tm_unsynced_is_unconfirmed(f, c->q.caller.lock_owner))
+		return true;
+	/* The next broker can confirm the records of a producer. */
+	return f->recovery != THIN_RESEND && refuse(a, -EHOSTUNREACH, UNCONFIRMED_TEXT);
+}
+
 static bool answer(struct tm_call *c, struct thin_response *a)
 {
 	const struct tm_channel *ch = c->channel;
@@ -307,19 +378,16 @@ static bool answer(struct tm_call *c, struct thin_response *a)
 			      "the connection to the broker was lost, and this open file cannot "
 			      "continue: reopen it");
 	}
-	if (c->q.op == THIN_FLUSH && ch->must_reopen && !f->held.len &&
-	    f->traits & THIN_FAILS_CLOSE)
-		return refuse(a, -EBADMSG, "an earlier line of this open file was rejected");
+	if (c->q.op == THIN_FLUSH)
+		return answer_flush(f, c, a);
 	/* Only a close on the broker releases a member that is being held. */
 	if (op == FILES_CLOSE && tm_channel_is_resuming(ch))
 		return false;
-	if (op == FILES_CLOSE || c->q.op == THIN_FLUSH)
+	if (op == FILES_CLOSE)
 		return ch->must_reopen && !f->held.len;
 	if (op == FILES_FSYNC && c->q.op == THIN_BASIC && f->owes_sync_error) {
 		f->owes_sync_error = false;
-		return refuse(a, -EHOSTUNREACH,
-			      "the connection to the broker was lost, so it is unknown whether "
-			      "the earlier writes are on disk");
+		return refuse(a, -EHOSTUNREACH, UNCONFIRMED_TEXT);
 	}
 	if (op == FILES_WRITE && repeats_doubtful(f, c->q.base.data))
 		return refuse(a, -EHOSTUNREACH,

@@ -123,6 +123,7 @@ struct tm_file {
 	bool can_write, needs_size;
 	struct thin_request opener, writer; /* their callers and flags, without borrowed bytes */
 	struct buf lock_owners;		    /* u64 each */
+	struct buf unsynced;		    /* see unsynced.c */
 	struct tm_ahead ahead;
 
 	/* From the last response. */
@@ -311,6 +312,16 @@ void tm_ahead_drop(struct tm_file *f);
 void tm_removers_add(const struct tm_call *c, int err);
 /* Returns the error of a call that must not be sent. */
 MUST_CHECK int tm_removers_check(const struct tm_call *c);
+
+/* ---- unsynced.c. `owner` is the lock owner of a write or a flush. ---- */
+
+void tm_unsynced_add(struct tm_file *f, uint64_t owner);
+void tm_unsynced_remove(struct tm_file *f, uint64_t owner);
+/* Call when a broker has synced the writes of its own connection. */
+void tm_unsynced_on_sync(struct tm_file *f);
+void tm_unsynced_on_loss(struct tm_file *f);
+/* Whether the process has written records on an earlier connection, which did not sync them. */
+bool tm_unsynced_is_unconfirmed(const struct tm_file *f, uint64_t owner);
 
 /* ---- recover.c ---- */
 

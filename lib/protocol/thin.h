@@ -138,6 +138,8 @@ enum thin_trait {
 	/* A stream with commit=shell. It is opened with FOPEN_NONSEEKABLE, but has a position. */
 	THIN_IS_BYTEWISE = 1 << 8,
 	THIN_FAILS_CLOSE = 1 << 9, /* it has continued after a rejected line */
+	/* A close does not wait for its records, because its writes do or its topic does not. */
+	THIN_SKIPS_CLOSE_SYNC = 1 << 10,
 };
 
 /* How an open file continues if its connection ends after this response. Any later response can

@@ -110,9 +110,9 @@ def power_loss():
     """An older copy of the data directory stands for the loss of unsynced data."""
     make_topic("power")
     with (ThinMount("root", gateway.url) as other,
-          opened(other.path("topics/power/producers/p"), os.O_WRONLY | os.O_APPEND) as fd,
           opened(other.path("topics/power/0@0,wait=1h"), os.O_RDONLY | os.O_NONBLOCK) as ending,
           opened(other.path("topics/power/0@0"), os.O_RDONLY | os.O_NONBLOCK) as endless):
+        fd = os.open(other.path("topics/power/producers/p"), os.O_WRONLY | os.O_APPEND)
         os.write(fd, b"kept\n")
         broker.stop()
         run("cp", "-a", DATA, DATA + ".old", cwd="/")
@@ -129,6 +129,7 @@ def power_loss():
         os.rename(DATA + ".old", DATA)
         broker.start()
         assert_errno("EIO", os.fsync, fd)
+        assert_errno("EIO", os.close, fd)
 
 
 if os.geteuid():
