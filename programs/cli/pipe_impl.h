@@ -13,13 +13,15 @@
  * left the reason in `refusal`.
  *
  * A thin client's stream roams (programs/client/mount.h), so a lost connection does not end the
- * session. It only aborts the transaction, which is repeated with the same output.
+ * session. It only aborts the transaction, which is repeated with the same output. If a session
+ * ends during an outage, its member is still held, and the next session replaces it.
  */
 #ifndef TOPICFS_DAEMON_PIPE_IMPL_H
 #define TOPICFS_DAEMON_PIPE_IMPL_H
 
 #include "daemon/config/options.h"
 #include "lib/base/limits.h"
+#include "lib/protocol/roaming.h"
 #include "programs/cli/child_errors.h"
 #include "programs/cli/outage.h"
 
@@ -92,6 +94,7 @@ struct pipe {
 	struct retry retry;
 	struct outage outage;
 	struct pipe_session s;
+	struct roaming_id stream_id; /* of the previous session */
 	struct buf output, text;
 	char errors[CHILD_ERRORS_LEN]; /* the end of the last run's standard error, if it failed */
 	uint32_t batch_cnt;	       /* the most records in the next run */

@@ -30,7 +30,7 @@ bool pipe_input_open(struct pipe *p)
 	/* A local process cannot move to another broker, so its partitions should not wait for it.
 	 */
 	p->s.in.stream =
-		m->bridge ? mount_stream_open(m, path, &p->refusal)
+		m->bridge ? mount_stream_open(m, path, &p->stream_id, &p->refusal)
 			  : mount_file_open(m, O_RDONLY | O_NONBLOCK, &p->refusal, "%s", path);
 	return p->s.in.stream;
 }

@@ -390,7 +390,7 @@ static bool open_files(struct worker *w)
 	/* A local worker cannot move to another broker, so its partitions should not wait for it.
 	 */
 	w->stream = m->bridge || w->work->is_queue
-			    ? mount_stream_open(m, path, &w->refusal)
+			    ? mount_stream_open(m, path, NULL, &w->refusal)
 			    : mount_file_open(m, O_RDONLY | O_NONBLOCK, &w->refusal, "%s", path);
 	return w->stream;
 }

@@ -381,7 +381,7 @@ static bool take_descriptor(struct mount_file *f)
 }
 
 static struct mount_file *open_file(const struct mount *m, struct files_request q, const char *name,
-				    struct buf *out, struct refusal *r)
+				    struct roaming_id *last_id, struct buf *out, struct refusal *r)
 {
 	struct mount_call c = { .mount = m, .q = q, .out = out };
 
@@ -390,10 +390,12 @@ static struct mount_file *open_file(const struct mount *m, struct files_request 
 		refuse(r, ENOMEM, "not enough memory to open %s", name);
 		return NULL;
 	}
-	*c.file = (struct mount_file){ .mount = m, .fd = -1 };
+	*c.file = (struct mount_file){ .mount = m, .fd = -1, .last_id = last_id };
 	c.path = memcpy(c.file->path, name, strlen(name) + 1);
+	if (last_id)
+		c.file->roaming.id = *last_id;
 	/* Without a key, the file does not roam. */
-	if (q.op == FILES_OPEN && q.size == FILES_ROAMING &&
+	if (q.op == FILES_OPEN && q.size == FILES_ROAMING && !c.file->roaming.id.key &&
 	    getrandom(&c.file->roaming.id.key, sizeof(uint64_t), 0) != sizeof(uint64_t))
 		c.file->roaming.id.key = 0;
 	if (!try_call(&c, r)) {
@@ -415,7 +417,7 @@ struct mount_file *mount_file_open(const struct mount *m, int flags, struct refu
 	char name[FILES_PATH_LEN];
 
 	FORMAT_PATH(name, path);
-	return open_file(m, q, name, NULL, r);
+	return open_file(m, q, name, NULL, NULL, r);
 }
 
 struct mount_file *mount_file_query(const struct mount *m, const char *path, const struct buf *text,
@@ -428,7 +430,7 @@ struct mount_file *mount_file_query(const struct mount *m, const char *path, con
 				   .data = { (const char *)text->data, text->len } };
 
 	PRE(max && !out->len);
-	return open_file(m, q, path, out, r);
+	return open_file(m, q, path, NULL, out, r);
 }
 
 /* Returns the response's value, or a negative errno. */
@@ -457,6 +459,8 @@ bool mount_file_finish(struct mount_file *f, struct refusal *r)
 		       call_file(f, q, NULL, r) >= 0;
 	if (f->fd < 0 && r)
 		refuse(r, EHOSTUNREACH, "the broker has stopped, so the outcome is unknown");
+	if (f->last_id)
+		*f->last_id = f->roaming.id;
 	shares_give_back(f->mount->files, f->uid, f->uid != 0);
 	buf_fini(&f->state);
 	buf_fini(&f->roaming.state);
@@ -539,9 +543,10 @@ static const struct files_request open_stream = { .op = FILES_OPEN,
 						  .flags = O_RDONLY | O_NONBLOCK,
 						  .size = FILES_ROAMING };
 
-struct mount_file *mount_stream_open(const struct mount *m, const char *path, struct refusal *r)
+struct mount_file *mount_stream_open(const struct mount *m, const char *path,
+				     struct roaming_id *last, struct refusal *r)
 {
-	return open_file(m, open_stream, path, NULL, r);
+	return open_file(m, open_stream, path, last, NULL, r);
 }
 
 bool mount_stream_roams(const struct mount_file *f)
@@ -583,7 +588,7 @@ struct mount_file *mount_join_open(const struct mount *m, const char *group, str
 	char name[FILES_PATH_LEN];
 
 	snprintf(name, sizeof(name), "groups/%s/join", group);
-	return open_file(m, open_join, name, NULL, r);
+	return open_file(m, open_join, name, NULL, NULL, r);
 }
 
 void mount_join_save(struct mount_file *f)

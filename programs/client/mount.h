@@ -33,6 +33,7 @@ struct mount_pool {
 };
 
 struct bridge;
+struct roaming_id;
 
 /* Must not be copied. */
 struct mount {
@@ -160,8 +161,11 @@ bool mount_file_has_ended(const struct mount_file *f);
  * the caller has the group's session.timeout.ms to resume it.
  */
 
-/* Opens a group's stream of lines or JSON, without blocking reads. It is used like any file. */
-struct mount_file *mount_stream_open(const struct mount *m, const char *path, struct refusal *r);
+/* Opens a group's stream of lines or JSON, without blocking reads. It is used like any file. `last`
+ * may be NULL. Otherwise it starts as zeros, and is borrowed until the close. The next stream that
+ * is opened with it replaces this one's member, even if the close has not reached a broker. */
+struct mount_file *mount_stream_open(const struct mount *m, const char *path,
+				     struct roaming_id *last, struct refusal *r);
 /* False if the broker is too old. The stream then ends with its connection. */
 bool mount_stream_roams(const struct mount_file *f);
 /* Opens the stream on a new connection, and can be repeated after a failure. If the member was no

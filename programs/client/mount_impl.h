@@ -19,6 +19,7 @@ struct mount_file {
 	struct buf state; /* see mount_join_save() */
 	/* Of mount_stream_open(). */
 	struct roaming roaming;
+	struct roaming_id *last_id; /* borrowed; may be NULL */
 	struct roaming_progress progress;
 	unsigned loss_cnt;
 	bool is_cut; /* the rest of the last record is lost, which the next read reports */
