@@ -12,6 +12,19 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+sigset_t child_stop_signals(void)
+{
+	struct sigaction hangup;
+	sigset_t signals;
+
+	sigemptyset(&signals);
+	sigaddset(&signals, SIGTERM);
+	sigaddset(&signals, SIGINT);
+	if (!sigaction(SIGHUP, NULL, &hangup) && hangup.sa_handler != SIG_IGN)
+		sigaddset(&signals, SIGHUP);
+	return signals;
+}
+
 int child_open_input(struct word input)
 {
 	int fd = memfd_create("input", MFD_CLOEXEC);

@@ -5,8 +5,12 @@
 #include "lib/base/word.h"
 #include "programs/client/refusal.h"
 
+#include <signal.h>
 #include <sys/types.h>
 
+/* The signals that stop the process after its running commands. SIGHUP is one of them unless it is
+ * ignored, as under nohup. */
+sigset_t child_stop_signals(void);
 /* Checks that the program exists. A failed start must not count against a good record. */
 bool child_can_run(const char *program, struct refusal *r);
 /*

@@ -1,6 +1,7 @@
 /* The main loop of `topicfs pipe`. pipe_impl.h has the overview. */
 #include "daemon/config/commands.h"
 #include "lib/base/clock.h"
+#include "programs/cli/child.h"
 #include "programs/cli/pipe_impl.h"
 #include "programs/client/text.h"
 
@@ -223,21 +224,11 @@ static bool run_sessions(struct pipe *p)
 
 /* ---- Signals ---- */
 
-static sigset_t stop_signals(void)
-{
-	sigset_t signals;
-
-	sigemptyset(&signals);
-	sigaddset(&signals, SIGTERM);
-	sigaddset(&signals, SIGINT);
-	return signals;
-}
-
 /* The first signal lets a running command finish, and the second one does not. The main thread may
  * be waiting for a broker, and it is safe to exit at any moment. */
 static void *watch_signals(void *pipe)
 {
-	const sigset_t signals = stop_signals();
+	const sigset_t signals = child_stop_signals();
 	struct pipe *p = pipe;
 	int number;
 
@@ -260,7 +251,7 @@ static void *watch_signals(void *pipe)
 
 static bool catch_signals(struct pipe *p)
 {
-	sigset_t signals = stop_signals(), child;
+	sigset_t signals = child_stop_signals(), child;
 	pthread_t thread;
 
 	/* If SIGCHLD is ignored, waitpid() gets no status. */

@@ -586,9 +586,7 @@ int cmd_work(const struct work_options *options)
 	}
 	/* If SIGCHLD is ignored, waitpid() gets no status. */
 	sigaction(SIGCHLD, &(struct sigaction){ .sa_handler = SIG_DFL }, NULL);
-	sigemptyset(&all.signals);
-	sigaddset(&all.signals, SIGTERM);
-	sigaddset(&all.signals, SIGINT);
+	all.signals = child_stop_signals();
 	sigprocmask(SIG_BLOCK, &all.signals, NULL);
 	can_start = all.ended_fd >= 0 && !pthread_create(&watcher, NULL, watch_signals, &all);
 	workers = calloc(options->job_cnt, sizeof(*workers));

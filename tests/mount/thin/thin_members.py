@@ -59,6 +59,28 @@ def check_replaced_member():
         assert_eq(1, len(members("p")))
 
 
+def check_hangup(command, *topics):
+    create_group(command)
+    argv = TOPICFS, command, *options, command, *topics, "--", "cat"
+
+    def process_record():
+        append("in/0", b"next\n")
+        end = b"%d" % len(read("in/0").split())
+        path = pathlib.Path(MNT, f"groups/{command}/offsets/in/0")
+        wait_until(lambda: path.exists() and path.read_bytes().split()[:1] == [end], 30)
+
+    with started("env", "--default-signal=HUP", *argv) as process:
+        process_record()
+        process.send_signal(signal.SIGHUP)
+        assert_eq(0, process.wait(30))
+    wait_until(lambda: not members(command), 30, "the release")
+    with started("nohup", *argv) as process:
+        process_record()
+        process.send_signal(signal.SIGHUP)
+        process_record()
+        process_record()
+
+
 if os.geteuid():
     skip("only root can inspect the group of another user")
 with Broker(), Gateway() as gateway, Balancer([gateway]) as balancer:
@@ -67,3 +89,5 @@ with Broker(), Gateway() as gateway, Balancer([gateway]) as balancer:
     for name in "in", "out":
         run(TOPICFS, "file", *options, "mkdir", "topics/" + name)
     check_replaced_member()
+    check_hangup("work", "in")
+    check_hangup("pipe", "in", "out")
