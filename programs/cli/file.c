@@ -31,6 +31,19 @@ static bool print_data(struct job *j)
 	return good || refuse(&j->refusal, errno, "standard output: %s", strerror(errno));
 }
 
+/* The end of a connection has no reason, but a failure of the next one has. */
+static void explain_loss(struct job *j)
+{
+	const char *text = "lost the connection to the broker, so the output is incomplete";
+	struct refusal next = { 0 };
+
+	if (mount_answers(&j->mount, &next))
+		refuse(&j->refusal, ENOTCONN, "%s; only a thin mount continues on a new connection",
+		       text);
+	else
+		refuse(&j->refusal, ENOTCONN, "%s: %s", text, next.detail);
+}
+
 static bool do_cat(struct job *j)
 {
 	struct mount_file *f = mount_file_open(&j->mount, O_RDONLY, &j->refusal, "%s", j->path);
@@ -40,6 +53,8 @@ static bool do_cat(struct job *j)
 	       print_data(j))
 		continue;
 	mount_file_close(f);
+	if (j->mount.bridge && (len == -ENOTCONN || len == -ECONNABORTED))
+		explain_loss(j);
 	return !len;
 }
 

@@ -96,10 +96,12 @@ def check_rotation():
     for name in "rotated", "expired":
         readers.append(subprocess.Popen(
             [TOPICFS, "file", "--token-file", save(name, token), "cat", "topics/t/0@0"],
-            stdout=subprocess.PIPE))
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         assert_eq(b"one\n", readers[-1].stdout.readline())
     save("rotated", provider.token("anna"))
     assert_eq(1, readers[1].wait(30), "exit status after the expiry")
+    message = readers[1].stderr.read()
+    assert re.search(b"output is incomplete: .*login was rejected", message), message
     append("t/0", b"two\n")
     assert_eq(b"two\n", readers[0].stdout.readline())
     readers[0].terminate()
