@@ -108,6 +108,7 @@ static int run(struct http *http, const struct program_options *o, uint32_t idle
 	serve(s, http, ends);
 	/* Wake all waiting requests. If a call on the mount hangs, the alarm kills the process. */
 	alarm(STOP_S);
+	http->is_stopping = true;
 	if (write(http->quit_fd, &one, sizeof(one)) != sizeof(one))
 		return 1;
 	server_stop(s);

@@ -28,8 +28,9 @@ struct http {
 	struct members *members;
 	struct liveness *liveness;
 	struct budget *budget;
-	uint32_t idle_ms; /* --idle-timeout */
-	int quit_fd;	  /* becomes readable at shutdown */
+	uint32_t idle_ms;	  /* --idle-timeout */
+	int quit_fd;		  /* becomes readable at shutdown */
+	_Atomic bool is_stopping; /* set just before that */
 };
 
 enum body_type { BODY_NONE, BODY_JSON, BODY_LINES /* NDJSON */, BODY_TEXT };

@@ -53,7 +53,7 @@ struct exchange {
 	const struct asset *asset;
 	struct decoder *decoder; /* owned; NULL: the body is not compressed */
 	bool is_bad_encoding;
-	bool is_over;	   /* its connection is above the limit */
+	bool is_over;	   /* its connection is above the limit, or the gateway is stopping */
 	size_t reserved;   /* this request's share of server->body_bytes */
 	size_t ignored;	   /* body bytes discarded after an error */
 	bool is_published; /* a lane could have served it */
@@ -316,6 +316,8 @@ static enum MHD_Result answer(struct server *s, struct exchange *x)
 	       x->route->call(&x->q, &a);
 	if (a.status == 101)
 		return MHD_NO;
+	/* A stream must stay chunked; see request_is_plain_chunked(). */
+	x->is_over |= x->q.http->is_stopping && !a.stream;
 	if (good && buf_err(&a.body)) {
 		good = refuse(&x->q.refusal, ENOMEM, "not enough memory for the response");
 		if (strcmp(x->route->method, "GET") != 0)
