@@ -57,7 +57,7 @@ struct range {
 	int64_t *cached_stop; /* ADOPTING: the ends of the cached index; owned */
 	struct range_key key; /* valid if is_cacheable */
 	bool is_cacheable;
-	bool is_untrusted; /* a thin mount has supplied the state, so the index is not shared */
+	bool is_untrusted; /* it depends on a thin mount's state, so the index is not shared */
 	struct range_index index;
 	struct range_walk walk;
 	struct range_tail tail;
