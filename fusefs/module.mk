@@ -47,11 +47,11 @@ FOLDERS += fusefs/read
 fusefs/read_SRC := answer.c bytes_range.c consume.c gathered.c range.c \
 	merge.c partition_file.c path_size.c \
 	range_follow.c range_index.c range_seek.c reader.c reader_program.c session_command.c \
-	range_size.c range_tail.c range_walk.c render.c text.c verifiers.c waiting.c window.c \
-	window_range.c window_wire.c
+	range_size.c range_walk.c render.c text.c verifiers.c waiting.c window.c window_range.c \
+	window_wire.c
 fusefs/read_USES := $(fusefs_BELOW) fusefs
 fusefs/read_CHECKS := retention_hole \
-	consume_programs shell_tools range_size range_seek range_tail range_follow retention_stale \
+	consume_programs shell_tools range_size range_seek range_follow retention_stale \
 	compact_end compact_holes consume_msg consume_poll consume_seek group_batches turns
 
 # The files below topics/TOPIC/keys/ in the mount.

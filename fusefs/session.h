@@ -7,7 +7,6 @@
 #define TOPICFS_FUSEFS_SESSION_H
 
 #include "daemon/core/callers/session_process.h"
-#include "lib/base/word.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -61,9 +60,6 @@ void session_free(struct session *s);
 /* The command that a local busybox or coreutils runs. After -EAGAIN, call again in a later round.
  */
 MUST_CHECK int session_command(int32_t tid, char *ret, size_t len);
-/* The same for all words of a command line, each followed by a NUL. *ret is empty if they are too
- * long, and is valid until the next call of either function. */
-MUST_CHECK int session_command_line(int32_t tid, struct word *ret);
 
 /* Thin mounts send these values too. */
 enum session_close {

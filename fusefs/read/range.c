@@ -165,8 +165,6 @@ bool range_waits_for_size(struct fs_req *req, struct handle *h)
 	if (h->range->s.has_size)
 		return false;
 	err = h->is_resumed ? h->ops->reopen(h, &why) : 0;
-	if (!err && h->range->s.phase == RANGE_NEW)
-		err = range_tail_decide(&h->range->tail, req, h, h->range->tid);
 	if (!err) {
 		bool could_block = part_may_block(fs->parts, fs_must_block(req));
 

@@ -4,8 +4,8 @@
  *   NEW -> MEASURING -> ADOPTING -> SIZING -> SIZED -> SEQUENTIAL
  *
  * It skips ADOPTING without a cached index, and SIZING if positions in the log give the size. Any
- * phase can be followed by SEQUENTIAL, and a range for `tail` can return to NEW. MEASURING,
- * ADOPTING and SIZING advance only while a request waits for the size.
+ * phase can be followed by SEQUENTIAL. MEASURING, ADOPTING and SIZING advance only while a request
+ * waits for the size.
  */
 #ifndef TOPICFS_FUSEFS_RANGE_IMPL_H
 #define TOPICFS_FUSEFS_RANGE_IMPL_H
@@ -13,7 +13,6 @@
 #include "fusefs/file_ops.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/range_seek.h"
-#include "fusefs/read/range_tail.h"
 
 /* The relay stores these values. */
 enum range_phase {
@@ -60,7 +59,6 @@ struct range {
 	bool is_untrusted; /* it depends on a thin mount's state, so the index is not shared */
 	struct range_index index;
 	struct range_walk walk;
-	struct range_tail tail;
 	struct range_seek *seek; /* owned; an unfinished search, or NULL */
 	uint64_t seek_work;	 /* of all searches so far, in the unit of part_work() */
 

@@ -87,9 +87,6 @@ static int begin(struct fs *fs, struct handle *h)
 	if (err)
 		return err;
 	r->may_have_gaps = w->is_timed || h->topic->wants_keys || h->key;
-	if (h->frontier)
-		r->tail.distance = 0;
-	range_tail_begin(&r->tail);
 	buf_reset(&r->text);
 	r->measured = 0;
 	r->span_bytes = 0;
@@ -137,8 +134,7 @@ static int make_key(struct fs *fs, struct handle *h)
 
 	if (err)
 		return err;
-	/* The lines after a cut must be counted, so no index may skip them. */
-	r->is_cacheable = !r->tail.distance;
+	r->is_cacheable = true;
 	/* Another broker does not report when it compacts a log. */
 	for (uint32_t i = 0; h->topic->wants_keys && i < w->cnt; i++)
 		r->is_cacheable &= part_rewrite_cnt(range_part(h, i)) >= 0;
@@ -194,15 +190,13 @@ static int begin_index(struct fs *fs, struct handle *h)
 static int measure(struct fs *fs, struct handle *h)
 {
 	struct range *r = h->range;
-	int err = range_tail_cut(&r->tail, &r->walk, r->first);
 
-	if (err)
-		return err;
 	/* A dense range keeps its size over a restart, even if its start has been deleted. */
 	if (r->s.has_size && r->s.is_dense)
 		return begin_index(fs, h);
 	for (; h->view.format == VIEW_LINES && r->measured < r->s.part_cnt; r->measured++) {
-		err = r->walk.work_left > 0 ? measure_partition(h, r->measured) : -EINPROGRESS;
+		int err = r->walk.work_left > 0 ? measure_partition(h, r->measured) : -EINPROGRESS;
+
 		if (err)
 			return err;
 		r->walk.work_left -= MEASURE_WORK;
@@ -344,9 +338,6 @@ static int render_rest(struct handle *h)
 			return err;
 		}
 		keep_piece(h);
-		if (r->tail.distance)
-			r->tail.rendered_cnt +=
-				hash_newline_cnt(r->walk.piece.data, r->walk.piece.len);
 		buf_reset(&r->walk.piece);
 	}
 }
@@ -358,10 +349,6 @@ static int finish(struct fs *fs, struct handle *h)
 
 	if (err)
 		return err;
-	if (!range_tail_is_enough(&r->tail)) {
-		r->s.phase = RANGE_NEW;
-		return 0;
-	}
 	if (!r->s.is_dense) {
 		const struct range_mark *end = range_index_last(&r->index);
 
@@ -441,12 +428,6 @@ int range_compute_size(struct fs *fs, struct handle *h)
 		return 0;
 	while (!err && r->s.phase < RANGE_SIZED) {
 		err = step(fs, h);
-		/* The sequential reader, which serves a range after an error, knows of no cut. */
-		if (err && err != -EINPROGRESS && err != -EAGAIN && r->tail.distance) {
-			r->tail.distance = 0;
-			r->s.phase = RANGE_NEW;
-			return -EINPROGRESS;
-		}
 		/* Retention has moved the start. Nothing was returned yet, so start again there. */
 		if (err == -ESTALE && r->s.phase != RANGE_NEW && !r->s.has_size && !h->frontier &&
 		    has_start_moved(h)) {

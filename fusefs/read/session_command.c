@@ -1,6 +1,5 @@
 /*
- * Reads a caller's command line, which shows the command that a multi-call program such as busybox
- * runs, and how much of a file tail needs.
+ * Finds the command that a multi-call program such as busybox runs.
  *
  * The command line is in the caller's memory, which can be a mapping of this very mount. Another
  * thread therefore reads it, and the event loop waits only briefly for that thread.
@@ -26,7 +25,6 @@ static struct {
 	bool is_running;
 	int32_t tid;
 	char path[64], line[PATH_MAX];
-	size_t len;
 } lookup;
 
 static void *read_line(void *arg)
@@ -34,8 +32,7 @@ static void *read_line(void *arg)
 	int fd = open(lookup.path, O_RDONLY | O_CLOEXEC);
 	ssize_t len = fd < 0 ? 0 : read(fd, lookup.line, sizeof(lookup.line) - 2);
 
-	lookup.len = (size_t)MAX(len, (ssize_t)0);
-	memset(lookup.line + lookup.len, 0, 2);
+	memset(lookup.line + MAX(len, (ssize_t)0), 0, 2);
 	if (fd >= 0)
 		close(fd);
 	return NULL;
@@ -53,8 +50,9 @@ static void start(int32_t tid)
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
 
-int session_command_line(int32_t tid, struct word *ret)
+int session_command(int32_t tid, char *ret, size_t len)
 {
+	const char *name = lookup.line;
 	struct timespec until;
 
 	if (!lookup.is_running)
@@ -67,16 +65,6 @@ int session_command_line(int32_t tid, struct word *ret)
 		return -EAGAIN;
 	lookup.is_running = false;
 	if (lookup.tid != tid)
-		return -EAGAIN;
-	*ret = (struct word){ lookup.line, lookup.len < sizeof(lookup.line) - 2 ? lookup.len : 0 };
-	return 0;
-}
-
-int session_command(int32_t tid, char *ret, size_t len)
-{
-	const char *name = lookup.line;
-
-	if (session_command_line(tid, &(struct word){ 0 }))
 		return -EAGAIN;
 	if (!strcmp(basename(name), "busybox") || !strcmp(basename(name), "coreutils"))
 		name += strlen(name) + 1;

@@ -250,12 +250,6 @@ int session_command(int32_t tid, char *ret, size_t len)
 	return 0;
 }
 
-int session_command_line(int32_t tid, struct word *ret)
-{
-	*ret = (struct word){ 0 };
-	return 0;
-}
-
 void session_detach(struct session *s)
 {
 }
