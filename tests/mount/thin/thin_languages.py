@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The workers of the page "From your language" pass their kill test on a thin mount in another
-network namespace. A mount that loses its network releases its leases, and recovers by itself."""
+network namespace. A mount that stays offline loses its leases, and recovers by itself."""
 
 import os
 import signal
@@ -30,7 +30,7 @@ def create_network():
 
 def lose_network():
     make_topic("t")
-    make_queue("q", "lease.ms=1h")
+    make_queue("q", "lease.ms=1h", "session.timeout.ms=5000")
     append("t/0", b"job\n")
     with opened(group("q/topics/t"), os.O_RDONLY) as fd:
         assert_eq(b"job\n", os.read(fd, 99))
