@@ -390,6 +390,7 @@ int part_wait_internal(struct be_partition *p, enum part_until until, struct com
 		return part_send_wait(p, until, token);
 	if (!part_must_sync(p, until, part_written(p)))
 		return 0;
+	part_flush_hurry(p);
 	return store_fsync(all->store, p->log, all->events.now_ms(all->events.ctx),
 			   completion_id(token));
 }

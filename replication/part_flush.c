@@ -12,6 +12,11 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* Back-to-back syncs would halve the rate of a program that writes line after line without waiting.
+ * After this many of them, each is followed by a rest. */
+#define UNAWAITED_MAX 8U
+#define REST_MS 2
+
 static void flush_free(struct part_flush *f)
 {
 	list_remove(&f->link);
@@ -72,6 +77,11 @@ static void on_synced(struct completion *token, int err, const struct be_why *wh
 	PRE(f->pending_cnt);
 	f->pending_cnt--;
 	if (f->part && f->part->shows_synced) {
+		const struct plog *log = f->part->log;
+		const bool is_outrun = log && log->next_offset > log->synced.next_offset;
+
+		f->unawaited_cnt = is_outrun ? MIN(f->unawaited_cnt + 1, UNAWAITED_MAX) : 0;
+		f->rest_end_ms = f->part->topic->all->timers->now_ms + REST_MS;
 		show_synced(f);
 		part_flush_step(f->part);
 	} else if (!f->part && !f->pending_cnt) {
@@ -124,6 +134,23 @@ bool part_must_flush(const struct be_partition *p, int64_t end)
 	return part_must_sync(p, PART_COMMITTED, end);
 }
 
+static bool is_resting(const struct part_flush *f)
+{
+	return f->unawaited_cnt == UNAWAITED_MAX && !f->pending_cnt &&
+	       !f->part->topic->flush_messages && list_is_empty(&f->ties) &&
+	       f->part->topic->all->timers->now_ms < f->rest_end_ms;
+}
+
+void part_flush_hurry(struct be_partition *p)
+{
+	struct part_flush *f = p->flush;
+
+	if (f && is_resting(f))
+		timer_arm(p->topic->all->timers, &f->timer, 0);
+	if (f)
+		f->unawaited_cnt = 0;
+}
+
 void part_flush_step(struct be_partition *p)
 {
 	struct timers *timers = p->topic->all->timers;
@@ -133,8 +160,10 @@ void part_flush_step(struct be_partition *p)
 	if (!f || !p->log || p->log->next_offset <= p->log->synced.next_offset)
 		return;
 	end = p->log->next_offset;
+	if (is_resting(f))
+		timer_arm_by(timers, &f->timer, f->rest_end_ms);
 	/* Without flush.messages, the appends during one sync share the next one. */
-	if (part_must_flush(p, end) && (!f->pending_cnt || (cnt && end - f->asked_end >= cnt)))
+	else if (part_must_flush(p, end) && (!f->pending_cnt || (cnt && end - f->asked_end >= cnt)))
 		begin_sync(f);
 	else if (p->topic->flush_ms)
 		timer_arm_by(timers, &f->timer, timers->now_ms + p->topic->flush_ms);

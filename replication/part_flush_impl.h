@@ -12,6 +12,9 @@ struct part_flush {
 	unsigned pending_cnt; /* syncs in flight */
 	int64_t asked_end;    /* the log end at the last of them */
 	int64_t risen_end;    /* the end of the view when readers were last woken */
+	/* The consecutive syncs that a writer has outrun, with nobody waiting for them. */
+	unsigned unawaited_cnt;
+	int64_t rest_end_ms; /* after enough of them, the next sync starts no earlier */
 
 	/* The rest applies only while the view ends at the last sync. */
 	struct list ties;     /* the commits that hold the view back, oldest first */

@@ -45,6 +45,8 @@ static inline bool part_is_backlogged(const struct be_partition *p)
 void part_flush_on_appended(struct be_partition *p, bool is_late);
 /* Starts or schedules the sync that the unsynced records require, if any. */
 void part_flush_step(struct be_partition *p);
+/* Somebody waits for the next sync, so it must not be delayed. */
+void part_flush_hurry(struct be_partition *p);
 /* Updates the end of the view, unless the partition is replicated or hidden. Its log is open. */
 void part_update_end(struct be_partition *p);
 /* Fails with a disk error. */

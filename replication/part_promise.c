@@ -46,6 +46,8 @@ void part_barrier_update(struct part_flush *f, bool has_risen)
 		    (a->barrier->is_status && part_promise_is_stalled(f)))
 			barrier_wait_end(all, a);
 	}
+	if (!list_is_empty(&f->barriers))
+		part_flush_hurry(f->part);
 	f->stall_timer.fire = on_stalled;
 	if (list_is_empty(&f->barriers) || part_promise_is_stalled(f))
 		timer_cancel(&f->stall_timer);

@@ -312,6 +312,47 @@ static void close_does_not_wait_with_acks_1(struct program *p)
 	UNTIL(p, synced_end(p) == 2);
 }
 
+/* No request takes this long on a steady disk. */
+#define STEADY_DISK_US 600
+
+/* Writes until the partition is left unsynced for longer than a sync takes. */
+static void write_until_rest(struct program *p)
+{
+	int64_t since_us = p->c->fleet.now_us;
+
+	for (unsigned cnt = 0; p->c->fleet.now_us - since_us < STEADY_DISK_US; cnt++) {
+		const int64_t before = synced_end(p);
+
+		MUST(p, cnt < 10000);
+		write_line(p);
+		if (synced_end(p) != before)
+			since_us = p->c->fleet.now_us;
+	}
+}
+
+static void a_steady_writer_gets_rests_that_delay_nobody(struct program *p)
+{
+	p->c->fleet.v[0].is_steady = true;
+	configure(p, "sync=true\n");
+	for (unsigned n = 0; n < 12; n++) {
+		int64_t end, since_us;
+
+		write_until_rest(p);
+		end = rules_log(p, TOPIC, 0)->next_offset;
+		since_us = p->c->fleet.now_us;
+		if (n % 3 == 0)
+			MUST(p, !program_fsync(p));
+		else if (n % 3 == 1)
+			MUST(p, !program_open_at(p, other(p), NODE_TOPICS, TOPIC "/0", O_RDONLY) &&
+					program_size(p) == end * LINE_LEN);
+		else
+			UNTIL(p, shown_end(p) == end);
+		MUST(p, n % 3 == 2 || p->c->fleet.now_us - since_us < STEADY_DISK_US + 200);
+		open_file(p, other(p), TOPIC "/0");
+	}
+	must_survive(p, shown_end(p));
+}
+
 #define BOTH(script) RULE(script, 1), RULE(script, 3)
 
 static const struct script all[] = {
@@ -329,6 +370,7 @@ static const struct script all[] = {
 	RULE(a_producer_is_known_before_its_lines, 1),
 	BOTH(flush_ms_syncs_at_that_age),
 	RULE(flush_ms_delays_no_sync, 1),
+	RULE(a_steady_writer_gets_rests_that_delay_nobody, 1),
 };
 
 int main(int argc, char **argv)
