@@ -97,7 +97,7 @@ def shell_loop(options, bench, top):
     loop = 'n=0; while read -r _; do n=$((n + 1)); done <"$0"; [ $n = 2000 ]'
     start = time.monotonic()
     touch(["bash", "-c", loop, f"{top}/groups/g/topics/jobs@until=end{options}"])
-    return {"rate": 2000 / (time.monotonic() - start)}
+    return {"ops": 2000, "seconds": time.monotonic() - start}
 
 
 def shell_loop_on(mount, options, bench):
