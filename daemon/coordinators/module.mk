@@ -37,7 +37,7 @@ daemon/coordinators/queues_SRC := queues.c queues_ack.c queues_feed.c queues_log
 daemon/coordinators/queues_USES := $(daemon/coordinators/groups_USES) daemon/coordinators/groups
 daemon/coordinators/queues_CHECKS := queue_rules queue_workers queue_retention queue_store_down \
 	mixed queue_access queue_ack queue_hand_over queue_lost_end queue_mode queue_turns \
-	resumed_members skip_rules
+	resumed_members skip_rules thin_sessions
 
 # Resumable producers.
 FOLDERS += daemon/coordinators/producers
