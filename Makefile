@@ -8,8 +8,8 @@ MAKEFLAGS += --no-builtin-rules
 comma := ,
 include packaging/mk/cross.mk
 B := build$(CROSS:%=-%)$(if $(COV),-coverage)$(if $(SAN),-$(subst $(comma),-,$(SAN))$(SAN_OPT))
-CC := $(TOOL_PREFIX)gcc$(SYSROOT:%= --sysroot=%)
-CFLAGS := -std=gnu17 -O2 -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
+CC := $(if $(CROSS),clang-22 --target=$(triplet_$(ARCH)) --sysroot=$(SYSROOT),gcc)
+CFLAGS := -std=gnu23 -O2 -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
 	-Wno-unused-parameter -fno-strict-aliasing
 # Full debug information takes a quarter of the compile time. CI needs only line numbers.
 CFLAGS += $(if $(CI),-g1 -Werror,-g)

@@ -22,7 +22,6 @@
 
 #include "lib/base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* As many as somebody scrolls back through. */

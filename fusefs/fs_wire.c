@@ -36,20 +36,13 @@ struct format {
 #define OUT(type) .reply_len = sizeof(struct fuse_##type##_out)
 /* The member of the body and the argument have the same size. */
 #define AS(type, member, arg)                                                                      \
-	{                                                                                          \
-		offsetof(struct fuse_##type##_in, member), offsetof(struct fs_args, arg),          \
-			sizeof(((struct fs_args *)0)->arg)                                         \
-	}
+	{ offsetof(struct fuse_##type##_in, member), offsetof(struct fs_args, arg),                \
+	  sizeof(((struct fs_args *)0)->arg) }
 #define AT(type, member) AS(type, member, member)
 #define READ_FIELDS                                                                                \
-	{                                                                                          \
-		AT(read, fh), AS(read, offset, pos), AT(read, size), AS(read, lock_owner, owner),  \
-			AT(read, flags)                                                            \
-	}
-#define LOCK_FIELDS                                                                                \
-	{                                                                                          \
-		AT(lk, fh), AT(lk, owner), AS(lk, lk, lock), AS(lk, lk_flags, flags)               \
-	}
+	{ AT(read, fh), AS(read, offset, pos), AT(read, size), AS(read, lock_owner, owner),        \
+	  AT(read, flags) }
+#define LOCK_FIELDS { AT(lk, fh), AT(lk, owner), AS(lk, lk, lock), AS(lk, lk_flags, flags) }
 
 /* The most frequent requests come first. The last row stands for all other opcodes. */
 // clang-format off

@@ -30,7 +30,6 @@
 
 #include "lib/base/assert.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

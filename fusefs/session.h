@@ -8,7 +8,6 @@
 
 #include "daemon/core/callers/session_process.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

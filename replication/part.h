@@ -27,7 +27,6 @@
 #include "lib/base/table.h"
 #include "lib/record/batch.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/uio.h>
 

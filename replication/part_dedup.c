@@ -88,7 +88,7 @@ static int load(struct be_partition *p)
 
 #define LIFE_FACTOR 0x9e3779b97f4a7c15ULL
 #define LIFE_INVERSE 0xf1de83e19937733dULL
-_Static_assert(1 == LIFE_FACTOR * LIFE_INVERSE, "a sender must reveal its life");
+static_assert(1 == LIFE_FACTOR * LIFE_INVERSE, "a sender must reveal its life");
 
 /* A Kafka producer that has seen the topic's deletion starts again at sequence number 0. After a
  * restore it is another sender, or its new records would be taken for duplicates. */

@@ -4,6 +4,7 @@
 #include "lib/record/base64.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,8 +54,7 @@ static bool take_number(struct reader *r, uint64_t *ret)
 	uint64_t n = 0;
 
 	for (; r->pos < r->len && r->text[r->pos] >= '0' && r->text[r->pos] <= '9'; r->pos++)
-		if (__builtin_mul_overflow(n, 10U, &n) ||
-		    __builtin_add_overflow(n, (uint64_t)(r->text[r->pos] - '0'), &n))
+		if (ckd_mul(&n, n, 10U) || ckd_add(&n, n, (uint64_t)(r->text[r->pos] - '0')))
 			return false;
 	*ret = n;
 	return r->pos > begin && (r->text[begin] != '0' || r->pos == begin + 1);

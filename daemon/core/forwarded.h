@@ -3,7 +3,6 @@
 #ifndef TOPICFS_DAEMON_HOST_FORWARDED_H
 #define TOPICFS_DAEMON_HOST_FORWARDED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct id_scope;

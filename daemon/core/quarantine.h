@@ -11,7 +11,6 @@
 
 #include "lib/base/assert.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -4,8 +4,6 @@
 #ifndef TOPICFS_DAEMON_NOTIFY_H
 #define TOPICFS_DAEMON_NOTIFY_H
 
-#include <stdbool.h>
-
 /* Sends a state such as "READY=1" to $NOTIFY_SOCKET. Does nothing if that is not set. */
 void notify_manager(const char *state);
 /* Like notify_manager(), but notify_keep() also stores two descriptors for the service's next

@@ -2,8 +2,6 @@
 #ifndef TOPICFS_DAEMON_PATHS_H
 #define TOPICFS_DAEMON_PATHS_H
 
-#include <stdbool.h>
-
 /* "a/b", allocated; NULL where there is no memory. */
 char *paths_join(const char *a, const char *b);
 /* An absolute path for something that may not exist yet; its parent must. */

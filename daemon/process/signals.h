@@ -2,8 +2,6 @@
 #ifndef TOPICFS_DAEMON_SIGNALS_H
 #define TOPICFS_DAEMON_SIGNALS_H
 
-#include <stdbool.h>
-
 /* Until take_signals(), a signal ends the process at once. That needs a handler in the first
  * process of a container. Returns 0 or a negative errno. */
 int catch_early_signals(bool supervised);

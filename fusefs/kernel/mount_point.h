@@ -16,8 +16,6 @@
 #ifndef TOPICFS_FUSEFS_MOUNT_POINT_H
 #define TOPICFS_FUSEFS_MOUNT_POINT_H
 
-#include <stdbool.h>
-
 struct fuse_session;
 
 /* Like fuse_session_mount(), and protects the directory. dir must be canonical. */

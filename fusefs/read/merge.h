@@ -7,7 +7,6 @@
 
 #include "lib/base/assert.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A partition's next record. */

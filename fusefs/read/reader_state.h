@@ -4,7 +4,6 @@
 #ifndef TOPICFS_FUSEFS_READER_STATE_H
 #define TOPICFS_FUSEFS_READER_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The size of a file as reported to the kernel (kernel/inode_size.h). */

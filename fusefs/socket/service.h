@@ -13,8 +13,6 @@
 
 #include "lib/base/assert.h"
 
-#include <stdbool.h>
-
 struct fs;
 struct streams;
 

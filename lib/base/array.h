@@ -19,9 +19,9 @@
 // NOLINTBEGIN(bugprone-macro-parentheses): `i` is declared here.
 #define ARRAY_SEARCH(i, first, end, is_before)                                                     \
 	({                                                                                         \
-		__typeof__((end) + 0) low_ = (first), high_ = (end);                               \
+		typeof((end) + 0) low_ = (first), high_ = (end);                                   \
 		while (low_ < high_) {                                                             \
-			const __typeof__(low_) i = low_ + (high_ - low_) / 2;                      \
+			const typeof(low_) i = low_ + (high_ - low_) / 2;                          \
 			if (is_before)                                                             \
 				low_ = i + 1;                                                      \
 			else                                                                       \
@@ -31,11 +31,11 @@
 	})
 // NOLINTEND(bugprone-macro-parentheses)
 
-#define ARRAY_ITEM_LEN(v) sizeof(__typeof__(*(v))[1])
+#define ARRAY_ITEM_LEN(v) sizeof(typeof (*(v))[1])
 
 #define ARRAY_RESERVE_WITH(resize, v, cnt, cap, first_cap)                                         \
 	((cnt) < (cap) ? 0 : ({                                                                    \
-		const __typeof__(cap) cap_ = (cap) ? 2 * (cap) : (first_cap);                      \
+		const typeof(cap) cap_ = (cap) ? 2 * (cap) : (first_cap);                          \
 		void *items_ = cap_ > (cap) ? resize((void *)(v), cap_, ARRAY_ITEM_LEN(v)) : NULL; \
 		if (items_) {                                                                      \
 			(v) = items_;                                                              \

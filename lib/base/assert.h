@@ -8,8 +8,8 @@
 #include <assert.h>
 
 /* Prints "file:line: function: what: expression" to stderr and aborts. */
-_Noreturn void assert_fail(const char *what, const char *expr, const char *file, int line,
-			   const char *func);
+[[noreturn]] void assert_fail(const char *what, const char *expr, const char *file, int line,
+			      const char *func);
 
 #define ASSERT_IMPL(what, x)                                                                       \
 	do {                                                                                       \
@@ -56,6 +56,6 @@ static inline void work_end(const struct work_scope *w)
 #define ARRAY_CNT(a) (sizeof(a) / sizeof((a)[0]))
 #define MIN(a, b) ((a) < (b) ? (a) : (b))
 #define MAX(a, b) ((a) > (b) ? (a) : (b))
-#define CONTAINER_OF(ptr, type, member) ((type *)((char *)(ptr)-offsetof(type, member)))
+#define CONTAINER_OF(ptr, type, member) ((type *)((char *)(ptr) - offsetof(type, member)))
 
 #endif

@@ -15,7 +15,6 @@
 #include "lib/base/word.h"
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

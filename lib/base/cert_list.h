@@ -9,8 +9,6 @@
 
 #include "lib/base/buf.h"
 
-#include <stdbool.h>
-
 /* A list keeps this many certificates, those that expire first. */
 #define CERT_LIST_MAX 32U
 /* A longer file is a bundle of public authorities, of which some have always expired. */

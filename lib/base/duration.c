@@ -1,7 +1,6 @@
 #include "lib/base/duration.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <string.h>
 
 #define DIGITS "0123456789"

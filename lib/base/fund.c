@@ -3,7 +3,6 @@
 #include "lib/base/limits.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

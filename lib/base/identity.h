@@ -4,7 +4,6 @@
 
 #include "lib/base/assert.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The most supplementary groups; the same as the kernel's limit. */

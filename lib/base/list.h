@@ -4,7 +4,6 @@
 #ifndef TOPICFS_BASE_LIST_H
 #define TOPICFS_BASE_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct list {
@@ -59,7 +58,7 @@ static inline void list_put_all(struct list *head, struct list *from)
 	list_init(from);
 }
 
-#define LIST_ENTRY(ptr, type, member) ((type *)((char *)(ptr)-offsetof(type, member)))
+#define LIST_ENTRY(ptr, type, member) ((type *)((char *)(ptr) - offsetof(type, member)))
 #define LIST_FOREACH(pos, head)                                                                    \
 	for (struct list *pos = (head)->next; pos != (head); pos = pos->next)
 /* The body may remove pos. */

@@ -8,7 +8,6 @@
 #include "lib/base/assert.h"
 #include "lib/base/limits.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

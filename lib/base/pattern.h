@@ -12,7 +12,6 @@
 #include "lib/base/limits.h"
 #include "lib/base/sentence.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* A pattern that does not go back takes one for each byte of a name and each of its branches. */

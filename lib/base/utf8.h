@@ -4,7 +4,6 @@
 #ifndef TOPICFS_BASE_UTF8_H
 #define TOPICFS_BASE_UTF8_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef TOPICFS_BASE_WORD_H
 #define TOPICFS_BASE_WORD_H
 
-#include <stdbool.h>
 #include <string.h>
 
 struct word {

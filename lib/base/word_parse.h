@@ -5,6 +5,7 @@
 #include "lib/base/word.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdint.h>
 
 /* Some editors write this at the start of a UTF-8 file. */
@@ -64,8 +65,7 @@ static inline int word_parse_uint(struct word w, uint64_t max, uint64_t *ret)
 	for (size_t i = 0; i < w.len; i++) {
 		if (w.text[i] < '0' || w.text[i] > '9')
 			return -EINVAL;
-		is_large |= __builtin_mul_overflow(v, 10, &v) ||
-			    __builtin_add_overflow(v, w.text[i] - '0', &v);
+		is_large |= ckd_mul(&v, v, 10) || ckd_add(&v, v, w.text[i] - '0');
 	}
 	if (!w.len || is_large || v > max)
 		return w.len ? -ERANGE : -EINVAL;

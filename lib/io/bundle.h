@@ -7,7 +7,6 @@
 #define TOPICFS_IO_BUNDLE_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 /* Call it first in main(). If the process uses the archive's glibc, it restores the process name,
  * and keeps glibc from loading the host's NSS modules. */

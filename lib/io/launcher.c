@@ -10,7 +10,6 @@
 #include <elf.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -35,7 +34,7 @@ __asm__(".globl _start\n_start: mov x0, sp\n bl launch\n"
 /* Returns the result or a negative errno. The sixth argument is always 0. */
 long system_call(long number, long a, long b, long c, long d, long e);
 /* The stack holds argc, the arguments, the environment and the auxiliary vector. */
-_Noreturn void launch(long *stack);
+[[noreturn]] void launch(long *stack);
 
 struct path {
 	char text[PATH_MAX];
@@ -59,7 +58,7 @@ static bool starts_with(const char *text, const char *prefix)
 	return true;
 }
 
-static _Noreturn void fail(const char *message, const char *object)
+[[noreturn]] static void fail(const char *message, const char *object)
 {
 	const char *const parts[] = { "topicfs: ", message, object, "\n" };
 
@@ -162,7 +161,7 @@ static const char *executed_path(char **env)
 	return "";
 }
 
-static _Noreturn void execute(const char *path, char **argv, char **env)
+[[noreturn]] static void execute(const char *path, char **argv, char **env)
 {
 	system_call(SYS_execve, (long)path, (long)argv, (long)env, 0, 0);
 	fail("cannot execute ", path);

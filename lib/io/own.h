@@ -9,7 +9,6 @@
 #ifndef TOPICFS_IO_OWN_H
 #define TOPICFS_IO_OWN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum own_fs {

@@ -9,7 +9,6 @@
 #ifndef TOPICFS_IO_PAGE_CACHE_H
 #define TOPICFS_IO_PAGE_CACHE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -14,7 +14,6 @@
 #ifndef TOPICFS_IO_ROUTE_H
 #define TOPICFS_IO_ROUTE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A zeroed struct starts with io_uring. */

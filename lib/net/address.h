@@ -10,7 +10,6 @@
 #include "lib/base/assert.h"
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct address {

@@ -16,7 +16,6 @@
 #include "lib/base/limits.h"
 #include "lib/base/sentence.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/uio.h>

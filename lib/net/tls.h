@@ -11,7 +11,6 @@
 #include "lib/base/id_scope.h"
 #include "lib/base/sentence.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -2,7 +2,6 @@
 #ifndef TOPICFS_QUOTA_QUOTA_H
 #define TOPICFS_QUOTA_QUOTA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The metadata stores these numbers. */

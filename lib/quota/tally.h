@@ -2,7 +2,6 @@
 #ifndef TOPICFS_QUOTA_TALLY_H
 #define TOPICFS_QUOTA_TALLY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A zeroed struct is empty. */

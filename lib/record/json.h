@@ -39,7 +39,6 @@
 #include "lib/record/json_text.h"
 #include "lib/record/record.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Objects and lists within each other, the line's own included. Deeper values are no data. */

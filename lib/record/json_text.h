@@ -10,7 +10,6 @@
 
 #include "lib/base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* memcpy() for text that is usually too short to be worth a function call. */

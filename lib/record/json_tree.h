@@ -17,7 +17,6 @@
 #include "lib/base/sentence.h"
 #include "lib/base/word.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

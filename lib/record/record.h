@@ -11,7 +11,6 @@
 
 #include "lib/base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A length that says: no key, a null value (tombstone), no header value. */

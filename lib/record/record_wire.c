@@ -4,6 +4,7 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <stdckdint.h>
 
 /* Byte positions of the header fields. */
 enum {
@@ -309,8 +310,7 @@ bool wire_is_canonical(const struct wire_batch *b)
 		int64_t ts_ms;
 
 		get_canonical(&c, false); /* the length, which wire_get_record() checks */
-		if (cur_get_u8(&c) ||
-		    __builtin_add_overflow(b->base_ts_ms, get_canonical(&c, true), &ts_ms) ||
+		if (cur_get_u8(&c) || ckd_add(&ts_ms, b->base_ts_ms, get_canonical(&c, true)) ||
 		    ts_ms < 0 || get_canonical(&c, false) != i)
 			return false;
 		max_ts_ms = MAX(max_ts_ms, ts_ms);

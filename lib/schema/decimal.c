@@ -1,6 +1,7 @@
 #include "lib/schema/decimal.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 
 #define DIVISOR_DIGITS 18U
 /* Larger than the number of digits in any possible text. */
@@ -153,8 +154,7 @@ int decimal_to_i64(const struct decimal *d, int64_t *ret)
 	for (int64_t i = 0; i < (d->cnt ? d->exp : 0); i++) {
 		int digit = i < d->cnt ? next_digit(&p) : 0;
 
-		if (__builtin_mul_overflow(v, 10, &v) ||
-		    __builtin_add_overflow(v, d->is_negative ? -digit : digit, &v))
+		if (ckd_mul(&v, v, 10) || ckd_add(&v, v, d->is_negative ? -digit : digit))
 			return -ERANGE;
 	}
 	*ret = v;

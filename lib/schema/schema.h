@@ -13,7 +13,6 @@
 #include "lib/base/buf.h"
 #include "lib/base/sentence.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,5 +1,6 @@
 # Cross-builds. ARCH=arm64 or ARCH=amd64 on the command line selects the architecture. If it is not
-# this machine's, Debian's cross compiler builds into build-ARCH, with the libraries in a sysroot.
+# this machine's, clang builds into build-ARCH, with the libraries in a sysroot. Debian 12's cross
+# GCC is too old for C23, so only its linker and runtime are used.
 
 ARCH :=
 ARCHES := amd64 arm64

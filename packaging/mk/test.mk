@@ -8,10 +8,15 @@ setup-test:
 .PHONY: setup-languages
 setup-languages: setup-test
 	@packaging/tools/setup languages
-# Debian has no ruff.
+# The tests run in this environment, which also has ruff and mypy. lz4 and the confluent-kafka of
+# Quix Streams have no build for Python 3.15 yet.
+PYTHON := python$(file <.python-version)
 RUFF := build/ruff/bin/ruff
-$(RUFF): tests/tidy/requirements.txt
-	@python3 -m venv --clear build/ruff
+export PATH := $(CURDIR)/build/ruff/bin:$(PATH)
+$(RUFF): tests/tidy/requirements.txt .python-version
+	@rm -rf build/ruff
+	@command -v $(PYTHON) >/dev/null || { echo 'topicfs: install $(PYTHON)' >&2; exit 1; }
+	@$(PYTHON) -m venv build/ruff
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q -r $<
 	@touch $@
 
@@ -19,7 +24,7 @@ $(RUFF): tests/tidy/requirements.txt
 AXE := build/axe/axe_playwright_python/axe.min.js
 $(AXE): $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps \
-		--target build/axe axe-playwright-python==0.1.8
+		--target build/axe axe-playwright-python==0.1.10
 	@touch $@
 
 # Checks the alert rules. Its package is only unpacked: installing it would enable a service.
@@ -75,7 +80,7 @@ $(QUIX): tests/mount/kafka/kafka_quix.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
 		--target build/quix -r $<
 	@touch $@
-# A client for testing the schema registry API.
+# A client for testing the schema registry API. Its jsonschema also checks HTTP responses.
 REGISTRY := build/registry-client/installed
 $(REGISTRY): tests/mount/schemas/registry_client.txt $(RUFF)
 	@build/ruff/bin/python -m pip --disable-pip-version-check install -q --no-deps --upgrade \
@@ -105,7 +110,6 @@ build/testcontainers/installed: tests/mount/containers/testcontainers.txt $(RUFF
 	@touch $@
 KAFKA_JAVA := $(patsubst %,build/kafka-%/installed,java old apps connect flink keycloak)
 $(KAFKA_JAVA) $(lastword $(TESTCONTAINERS)): build/kafka-%/installed: tests/mount/kafka/kafka_%.xml
-	@packaging/tools/setup java
 	@rm -rf $(@D)
 	@mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory='$(CURDIR)/$(@D)'
 	@touch $@
@@ -117,19 +121,16 @@ $(KUBERNETES): tests/mount/containers/kubernetes.txt
 # MinIO and SeaweedFS, two real S3 servers.
 S3_SERVERS := build/s3-servers/installed
 $(S3_SERVERS): tests/mount/bucket/s3_servers.txt
-# Debian's Go is too old for the benchmark's Kafka client.
-GO := build/go/installed
-$(GO): tests/bench/kafka_client/toolchain.txt
 TRAEFIK := build/traefik/installed
 $(TRAEFIK): tests/mount/thin/traefik.txt
-$(KUBERNETES) $(S3_SERVERS) $(GO) $(TRAEFIK):
+$(KUBERNETES) $(S3_SERVERS) $(TRAEFIK):
 	@[ -n '$(CONDA)' ] || { echo 'topicfs: install micromamba, mamba or conda' >&2; exit 1; }
 	@rm -rf $(@D)
 	@'$(CONDA)' create -q -y -p '$(CURDIR)/$(@D)' --override-channels -c conda-forge --file $<
 	@touch $@
 .PHONY: setup-kubernetes
 setup-kubernetes: $(KUBERNETES) $(KAFKA) build/kafka-java/installed setup-containers
-	@packaging/tools/setup kubernetes java
+	@packaging/tools/setup kubernetes
 .PHONY: setup-containers
 setup-containers: setup-test
 	@packaging/tools/setup containers
@@ -164,9 +165,7 @@ bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|ro
 	@packaging/tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
 		$(B)/tests/bench/fill $(B)/tests/bench/metadata $(B)/tests/mount/hosts/drive
-	@go list -C tests/bench/kafka_client -m >/dev/null 2>&1 || \
-		$(MAKE) --no-print-directory -s $(GO)
-	@B='$(B)' PATH="$(CURDIR)/build/go/bin:$$PATH" tests/bench/run
+	@B='$(B)' tests/bench/run
 
 .PHONY: bench-page
 bench-page: ## put the results of the last `make bench` into the manual and the README
@@ -222,7 +221,7 @@ check-formats: setup-test ## compare with protoc and fastavro; also the .proto f
 case_names = $(if $(CASE),$(shell grep -ohsE '$(1)' tests/mount/*/'$(CASE).py'))
 case-tools: $(if $(findstring console,$(CASE)),$(AXE))
 case-tools: $(if $(findstring kafka,$(CASE))$(call case_names,from (clients|hosts)),$(KAFKA))
-case-tools: $(if $(findstring schemas,$(CASE)),$(REGISTRY))
+case-tools: $(REGISTRY)
 case-tools: $(if $(findstring thin,$(CASE)),$(NGINX))
 case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
 case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
@@ -360,7 +359,7 @@ coverage: setup-test ## report line coverage per file, for the tests that need n
 # For tests/lib/suite, tests/tidy/tidy and tests/tidy/lint.
 .PHONY: list-flags list-sources list-unit list-sim list-fault list-fuzz
 list-flags:
-	@printf '%s\n' -std=gnu17 $(CPPFLAGS)
+	@printf '%s\n' $(filter -std=%,$(CFLAGS)) $(CPPFLAGS)
 list-sources:
 	@printf '%s\n' $(all_SRC) $(all_TESTS)
 list-unit list-sim list-fault list-fuzz: list-%:

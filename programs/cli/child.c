@@ -43,8 +43,8 @@ int child_open_input(struct word input)
 }
 
 /* In the child. A failure is reported as an errno on the descriptor `report`. */
-static _Noreturn void execute(char *const *argv, char *const *env, int input, int output, int error,
-			      int report, pid_t parent)
+[[noreturn]] static void execute(char *const *argv, char *const *env, int input, int output,
+				 int error, int report, pid_t parent)
 {
 	sigset_t none;
 	int err;

@@ -2,7 +2,6 @@
 #ifndef TOPICFS_DAEMON_COMMANDS_TERMINAL_H
 #define TOPICFS_DAEMON_COMMANDS_TERMINAL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <termios.h>
 

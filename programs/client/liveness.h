@@ -4,8 +4,6 @@
 
 #include "programs/client/mount.h"
 
-#include <stdbool.h>
-
 /* How long a probe waits. It is less than the timeout of the Helm chart's probe. */
 #define LIVENESS_WAIT_S 3
 

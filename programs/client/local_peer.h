@@ -8,8 +8,6 @@
 #include "lib/base/assert.h"
 #include "lib/base/sentence.h"
 
-#include <stdbool.h>
-
 /* Turns the check on, and tests it on a listening socket. Call it before any thread accepts a
  * connection. Fails with a negative errno if the kernel cannot report owners. */
 MUST_CHECK int local_peer_restrict(int listen_fd);

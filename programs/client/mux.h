@@ -17,7 +17,6 @@
 #include "lib/base/assert.h"
 #include "lib/base/word.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

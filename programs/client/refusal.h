@@ -12,8 +12,6 @@
 
 #include "lib/base/buf.h"
 
-#include <stdbool.h>
-
 /* Whether a failed request took effect. Zero is unknown, so that a caller that forgets to set the
  * outcome never reports "not done". */
 enum request_outcome {

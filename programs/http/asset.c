@@ -21,10 +21,7 @@ INCLUDE(icon, "programs/http/console/icon.svg");
 /* A module of the console. gateway/http/console/NAME.js is served as /NAME.js. */
 #define INCLUDE_SCRIPT(name) INCLUDE(name, "programs/http/console/" #name ".js")
 #define SCRIPT(name)                                                                               \
-	{                                                                                          \
-		"/" #name ".js", "text/javascript; charset=utf-8", asset_##name,                   \
-			asset_##name##_end                                                         \
-	}
+	{ "/" #name ".js", "text/javascript; charset=utf-8", asset_##name, asset_##name##_end }
 
 INCLUDE_SCRIPT(access);
 INCLUDE_SCRIPT(acls);

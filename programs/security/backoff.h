@@ -14,7 +14,6 @@
 #ifndef TOPICFS_GATEWAY_SECURITY_BACKOFF_H
 #define TOPICFS_GATEWAY_SECURITY_BACKOFF_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BACKOFF_FAILURE_MS 200

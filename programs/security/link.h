@@ -5,7 +5,6 @@
 #include "lib/base/assert.h"
 #include "lib/base/buf.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/uio.h>
 

@@ -23,7 +23,6 @@
 
 #include "lib/base/assert.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

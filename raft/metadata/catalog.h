@@ -13,7 +13,6 @@
 
 #include "lib/base/table.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -87,7 +87,7 @@ static uint8_t live(const struct metadata *md, const struct metadata_partition *
 {
 	for (unsigned i = 0; i < p->replica_cnt; i++)
 		if (set >> i & 1 && !metadata_broker(md, p->replicas[i])->is_live)
-			set &= (uint8_t) ~(1U << i);
+			set &= (uint8_t)~(1U << i);
 	return set;
 }
 
@@ -98,7 +98,7 @@ uint8_t metadata_fit(const struct metadata *md, const struct metadata_partition 
 
 uint8_t metadata_adding(const struct metadata *md, const struct metadata_partition *p)
 {
-	uint8_t fresh = all_of(p) & (uint8_t) ~(p->joined | p->leaving);
+	uint8_t fresh = all_of(p) & (uint8_t)~(p->joined | p->leaving);
 
 	return p->leaving ? fresh : live(md, p, fresh);
 }

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -66,12 +67,11 @@ static int parse_size(const char *text, int64_t *ret_bytes)
 	if (point == text || !unit || fraction_len > FRACTION_DIGITS_MAX)
 		return -EINVAL;
 	for (; text < point; text++)
-		if (__builtin_mul_overflow(bytes, 10, &bytes) ||
-		    __builtin_add_overflow(bytes, (*text - '0') * unit, &bytes))
+		if (ckd_mul(&bytes, bytes, 10) || ckd_add(&bytes, bytes, (*text - '0') * unit))
 			return -ERANGE;
 	for (size_t i = 1; i <= fraction_len; i++, scale *= 10)
 		fraction = fraction * 10 + (point[i] - '0');
-	if (__builtin_add_overflow(bytes, (fraction * unit + scale - 1) / scale, &bytes))
+	if (ckd_add(&bytes, bytes, (fraction * unit + scale - 1) / scale))
 		return -ERANGE;
 	*ret_bytes = bytes;
 	return 0;

@@ -33,7 +33,6 @@
 #include "lib/base/assert.h"
 #include "lib/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A partition's replicas, according to the metadata. */

@@ -17,7 +17,6 @@
 #include "lib/base/assert.h"
 #include "lib/base/sequence.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The source of an append's sequence numbers, unless it belongs to a resumable producer. */

@@ -7,7 +7,6 @@
 #ifndef TOPICFS_STORE_BEHIND_H
 #define TOPICFS_STORE_BEHIND_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/uio.h>
 

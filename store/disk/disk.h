@@ -25,7 +25,6 @@
 #include "store/disk/behind.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -21,7 +21,6 @@
 #include "lib/base/assert.h"
 #include "lib/base/limits.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DEBT_SLOT_LEN 256U

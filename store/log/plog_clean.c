@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -93,8 +94,8 @@ bool plog_is_cleaning_name(const char *name, int64_t *ret_base, uint32_t *ret_ge
 	for (unsigned i = 0; i < 20; i++) {
 		int digit = name[i] - '0';
 
-		if (digit < 0 || digit > 9 || __builtin_mul_overflow(base, 10, &base) ||
-		    __builtin_add_overflow(base, digit, &base))
+		if (digit < 0 || digit > 9 || ckd_mul(&base, base, 10) ||
+		    ckd_add(&base, base, digit))
 			return false;
 	}
 	*ret_base = base;

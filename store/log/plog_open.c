@@ -17,6 +17,7 @@
 #include "store/log/plog_impl.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 /* Files of one base offset, as the directory lists them: bits of 1 << enum segment_file. */
@@ -78,8 +79,8 @@ static int on_name(void *ctx, const char *name)
 	for (unsigned i = 0; i < 20; i++) {
 		int digit = name[i] - '0';
 
-		if (digit < 0 || digit > 9 || __builtin_mul_overflow(base, 10, &base) ||
-		    __builtin_add_overflow(base, digit, &base))
+		if (digit < 0 || digit > 9 || ckd_mul(&base, base, 10) ||
+		    ckd_add(&base, base, digit))
 			return 0;
 	}
 	for (unsigned i = 0; i < ARRAY_CNT(kinds); i++) {

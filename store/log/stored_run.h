@@ -8,8 +8,6 @@
 
 #include "lib/base/buf.h"
 
-#include <stdbool.h>
-
 struct plog;
 
 struct stored_run {

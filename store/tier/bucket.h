@@ -16,7 +16,6 @@
 #include "lib/base/buf.h"
 #include "lib/base/list.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* S3's limit, which includes the prefix, is 1,024 bytes. */

@@ -12,9 +12,9 @@
 #define ID_LEN 16U
 
 static const char digits[] = "0123456789abcdef";
-static const char *const suffixes[] = {
-	[TIER_RANGE] = ".data.zst", [TIER_MANIFEST] = ".manifest", [TIER_PAGE] = ".page"
-};
+static const char *const suffixes[] = { [TIER_RANGE] = ".data.zst",
+					[TIER_MANIFEST] = ".manifest",
+					[TIER_PAGE] = ".page" };
 
 uint64_t tier_seed(const struct tier_owner *o)
 {

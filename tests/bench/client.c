@@ -283,7 +283,7 @@ static void writer_main(const struct opts *opts, struct shared *shared, uint32_t
 }
 
 /* Reads a file again and again beside the writers until it is killed. */
-static _Noreturn void poller_main(const struct opts *opts)
+[[noreturn]] static void poller_main(const struct opts *opts)
 {
 	char buf[65536];
 
@@ -478,7 +478,7 @@ static void run_first(const struct opts *opts)
 	free(buf);
 }
 
-static _Noreturn void usage(void)
+[[noreturn]] static void usage(void)
 {
 	fprintf(stderr,
 		"usage: client WORKLOAD --path PATH [OPTION…]\n"

@@ -8,7 +8,6 @@
 #define TOPICFS_TESTS_BENCH_CLIENT_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -98,7 +97,7 @@ void hist_print(const struct hist *hist);
 void *shared_new(size_t len);
 
 /* Prints the error object and exits with 2. err is a positive errno. */
-_Noreturn void die(int err, const char *what, const char *path);
+[[noreturn]] void die(int err, const char *what, const char *path);
 
 /* Asks the kernel to end this process with its parent. */
 void die_with_parent(void);

@@ -60,7 +60,7 @@ static int open_or_die(const char *path, int flags)
 	return fd;
 }
 
-static _Noreturn void wake_reader(const struct opts *opts, struct wake *wake)
+[[noreturn]] static void wake_reader(const struct opts *opts, struct wake *wake)
 {
 	char buf[65536];
 	int fd;
@@ -260,7 +260,7 @@ void run_wakemany(const struct opts *opts)
 	_exit(0);
 }
 
-static _Noreturn void start_exec(const struct opts *opts)
+[[noreturn]] static void start_exec(const struct opts *opts)
 {
 	int fd = -1;
 

@@ -66,7 +66,7 @@ static int submit(struct disk *d, struct disk_req *req)
 	return real->submit(d, req);
 }
 
-static _Noreturn void die(int err, const char *what)
+[[noreturn]] static void die(int err, const char *what)
 {
 	fprintf(stderr, "fill: %s: %s\n", what, log_errno_name(err));
 	exit(1);

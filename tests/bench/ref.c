@@ -24,7 +24,6 @@
 #include <fuse3/fuse_lowlevel.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -213,7 +213,7 @@ static void create(struct run *r, unsigned k, const char *name, uint32_t cnt)
 		run_pump(r);
 }
 
-static void delete (struct run *r, unsigned k)
+static void delete(struct run *r, unsigned k)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_DELETE };
 
@@ -320,10 +320,10 @@ static bool scenario_topics(struct run *r)
 	if (!r->failed)
 		run_pump(r);
 	fill(r, 0, 0, 3);
-	delete (r, 0);
+	delete(r, 0);
 	create(r, 2, "a", 1);
 	fill(r, 2, 0, 5);
-	delete (r, 1);
+	delete(r, 1);
 	if (!r->failed)
 		run_pump(r);
 	return run_close(r);
@@ -340,7 +340,7 @@ static bool scenario_wide(struct run *r)
 	fill(r, 0, 20, 2);
 	fill(r, 0, WIDE - 2, 2);
 	fill(r, 0, WIDE - 1, 2);
-	delete (r, 0);
+	delete(r, 0);
 	create(r, 1, "a", WIDE);
 	assert_true(r->failed || disk_stat(r->disk, "a-168", &st) != -ENOENT);
 	fill(r, 1, WIDE - 1, 1);

@@ -2,7 +2,7 @@
 
 #include <sched.h>
 #include <stdatomic.h>
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,7 +64,7 @@ static uint8_t *hashed_at(const void *mem)
 	return &hashed[((uintptr_t)mem >> 12) % sizeof(hashed)];
 }
 
-static _Noreturn void die(const char *what, const void *mem)
+[[noreturn]] static void die(const char *what, const void *mem)
 {
 	fprintf(stderr, "blockpool: ERROR: %s of %p, which was freed\n", what, mem);
 	abort();
@@ -227,8 +227,7 @@ void *__wrap_calloc(size_t cnt, size_t len)
 	bool is_new;
 	size_t all;
 
-	if (__builtin_mul_overflow(cnt, len, &all) || all < BLOCKPOOL_LEN_MIN ||
-	    all > BLOCKPOOL_LEN_MAX)
+	if (ckd_mul(&all, cnt, len) || all < BLOCKPOOL_LEN_MIN || all > BLOCKPOOL_LEN_MAX)
 		return __real_calloc(cnt, len);
 	mem = get(1, all, &is_new);
 	if (mem && !is_new)
@@ -292,7 +291,7 @@ void *__wrap_reallocarray(void *old, size_t cnt, size_t len)
 {
 	size_t all;
 
-	if (__builtin_mul_overflow(cnt, len, &all))
+	if (ckd_mul(&all, cnt, len))
 		return __real_reallocarray(old, cnt, len);
 	return __wrap_realloc(old, all);
 }

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-_Noreturn void fuzz_fail(const char *expr, const char *file, int line)
+[[noreturn]] void fuzz_fail(const char *expr, const char *file, int line)
 {
 	fprintf(stderr, "%s:%d: does not hold: %s\n", file, line, expr);
 	abort();

@@ -10,7 +10,6 @@
 
 #include "lib/base/buf.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -18,7 +17,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
 /* Prints what did not hold and aborts, so that libFuzzer keeps the input. */
-_Noreturn void fuzz_fail(const char *expr, const char *file, int line);
+[[noreturn]] void fuzz_fail(const char *expr, const char *file, int line);
 
 #define CHECK(x)                                                                                   \
 	do {                                                                                       \

@@ -2,7 +2,9 @@
 import json
 import os
 import re
+import sys
 
+sys.path.append(os.environ["SOURCE"] + "/build/registry-client")
 import jsonschema
 
 from t import fail

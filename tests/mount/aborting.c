@@ -18,9 +18,9 @@ static bool triggers(const void *data, size_t len, const char *marker)
 }
 
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names.
-__typeof__(group_offset_put) __real_group_offset_put, __wrap_group_offset_put;
-__typeof__(part_append) __real_part_append, __wrap_part_append;
-__typeof__(segment_write) __real_segment_write, __wrap_segment_write;
+typeof(group_offset_put) __real_group_offset_put, __wrap_group_offset_put;
+typeof(part_append) __real_part_append, __wrap_part_append;
+typeof(segment_write) __real_segment_write, __wrap_segment_write;
 
 /* The offset is already in the log, so every load of the group aborts too. */
 int __wrap_group_offset_put(struct group *g, const struct group_offset *o)

@@ -179,10 +179,7 @@ struct wanted {
 	const char *what;
 	size_t offset;
 };
-#define WANTED(what, field)                                                                        \
-	{                                                                                          \
-		what, offsetof(struct simcluster_seen, field)                                      \
-	}
+#define WANTED(what, field) { what, offsetof(struct simcluster_seen, field) }
 static const struct wanted wanted[] = {
 	WANTED("records acknowledged", written),
 	WANTED("records refused", refused),

@@ -33,7 +33,7 @@ static struct model {
 	} attempts[CLUSTER_WRITERS][CLUSTER_NUMBERS];
 	unsigned used[WRITERS]; /* the last record number */
 	bool is_injected;
-} * model;
+} *model;
 
 static int open_at(struct program *p, struct fleet_broker *b, int64_t offset)
 {
@@ -260,10 +260,9 @@ static void warm_up(struct program *p)
 
 static void play(struct simcluster *c)
 {
-	static void (*const scripts[])(struct program *
-				       p) = { conflict_waits_for_the_commit,
-					      deposed_leader_reports_no_range_error,
-					      retry_is_not_a_conflict };
+	static void (*const scripts[])(struct program *p) = { conflict_waits_for_the_commit,
+							      deposed_leader_reports_no_range_error,
+							      retry_is_not_a_conflict };
 	bool is_scripted = c->seed % 4 == 1;
 
 	c->has_no_relays = is_scripted || c->seed % 3 == 0;

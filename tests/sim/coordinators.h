@@ -72,15 +72,12 @@ static struct program *start_consumer(struct simcluster *c, unsigned broker)
 	return simcluster_program(c, consume, broker);
 }
 
-#define SCRIPT(name, brokers)                                                                      \
-	{                                                                                          \
-#name, name, brokers                                                               \
-	}
+#define SCRIPT(name, brokers) { #name, name, brokers }
 /* Also runs it with spread coordinators. */
 #define BOTH(name, brokers, id)                                                                    \
 	SCRIPT(name, brokers),                                                                     \
 	{                                                                                          \
-#name "@" id, name, brokers                                                        \
+		#name "@" id, name, brokers                                                        \
 	}
 
 #endif

@@ -737,15 +737,12 @@ static void write_that_overlaps_a_log_elsewhere(struct program *p)
 
 /* ---- All scripts ---- */
 
-#define SCRIPT(name, brokers)                                                                      \
-	{                                                                                          \
-#name, name, brokers                                                               \
-	}
+#define SCRIPT(name, brokers) { #name, name, brokers }
 /* Also runs it with spread coordinators. */
 #define BOTH(name, brokers, id)                                                                    \
 	SCRIPT(name, brokers),                                                                     \
 	{                                                                                          \
-#name "@" id, name, brokers                                                        \
+		#name "@" id, name, brokers                                                        \
 	}
 static const struct script all[] = {
 	BOTH(offset_asked_for_while_a_commit_waits, 3, "x"),

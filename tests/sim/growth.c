@@ -44,7 +44,7 @@ static struct growth {
 		unsigned moved, drained, joined, removed, repeated;
 		unsigned controllers, leaders, others, cut;
 	} seen;
-} * g;
+} *g;
 
 /* ---- Reconfiguration steps ---- */
 
@@ -309,10 +309,7 @@ static void play(uint64_t seed, bool prints)
 
 /* ---- A batch of seeds ---- */
 
-#define WANTED(what, field)                                                                        \
-	{                                                                                          \
-		what, offsetof(struct growth_seen, field)                                          \
-	}
+#define WANTED(what, field) { what, offsetof(struct growth_seen, field) }
 static const struct {
 	const char *what;
 	size_t offset;

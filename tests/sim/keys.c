@@ -61,7 +61,7 @@ static struct model {
 	unsigned attempt_cnt, reading_cnt, client_cnt;
 	struct rows followed[FLEET_MAX];
 	bool clients_stop, followers_stop;
-} * model;
+} *model;
 
 /* ---- Files ---- */
 

@@ -752,10 +752,7 @@ static void append_repeated_to_a_clock_that_is_ahead(struct program *p)
 
 /* ---- All scripts ---- */
 
-#define KNOWN(name, brokers)                                                                       \
-	{                                                                                          \
-#name, name, brokers                                                               \
-	}
+#define KNOWN(name, brokers) { #name, name, brokers }
 static const struct script all[] = {
 	KNOWN(kip_101_truncated_to_the_watermark, 5),
 	KNOWN(kip_101_diverged_after_a_restart, 5),

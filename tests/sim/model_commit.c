@@ -79,7 +79,7 @@ static struct world {
 	unsigned await_cnt;
 } w;
 
-static _Noreturn void fail(const char *what, int line)
+[[noreturn]] static void fail(const char *what, int line)
 {
 	printf("not ok - seed %llu, line %d: %s\n", (unsigned long long)w.seed, line, what);
 	fflush(stdout);

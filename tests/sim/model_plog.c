@@ -28,7 +28,7 @@ uint32_t below(struct model *m, uint64_t n)
 	return (uint32_t)(rnd(m) % n);
 }
 
-_Noreturn void fail_at(struct model *m, int line, const char *what, int64_t a, int64_t b)
+[[noreturn]] void fail_at(struct model *m, int line, const char *what, int64_t a, int64_t b)
 {
 	fprintf(stderr,
 		"seed %" PRIu64 " op %u line %d: %s (%" PRId64 ", %" PRId64 "); fault: %s\n",

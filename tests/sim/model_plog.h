@@ -75,7 +75,7 @@ struct model {
 
 uint32_t below(struct model *m, uint64_t n);
 /* Prints where, and aborts. */
-_Noreturn void fail_at(struct model *m, int line, const char *what, int64_t a, int64_t b);
+[[noreturn]] void fail_at(struct model *m, int line, const char *what, int64_t a, int64_t b);
 
 #define CHECK(m, x)                                                                                \
 	do {                                                                                       \

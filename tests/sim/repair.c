@@ -735,10 +735,7 @@ static void play(void **state)
 		play_seed(seed + i);
 }
 
-#define SCRIPT(script, ...)                                                                        \
-	{                                                                                          \
-		.name = #script, .fn = script, __VA_ARGS__                                         \
-	}
+#define SCRIPT(script, ...) { .name = #script, .fn = script, __VA_ARGS__ }
 
 static const struct repair_case scripts[] = {
 	SCRIPT(an_unrepaired_replica_does_not_lead),

@@ -41,7 +41,7 @@ static struct steps {
 	unsigned cnt, number;
 	uint64_t arrived;
 	bool has_died, goes_dark;
-} * g;
+} *g;
 
 static unsigned deaths = DEATHS, apart = APART, only_step;
 

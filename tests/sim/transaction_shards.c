@@ -415,10 +415,7 @@ static void offsets_are_committed_while_their_log_moves(struct program *p)
 	transact_disconnect(&k);
 }
 
-#define SCRIPT(name)                                                                               \
-	{                                                                                          \
-#name, name, 3                                                                     \
-	}
+#define SCRIPT(name) { #name, name, 3 }
 /* A replaced coordinator resends its last upload after the new one has trimmed the log. */
 static void a_late_upload_is_trimmed(struct program *p)
 {

@@ -4,7 +4,7 @@
 #include "lib/base/array.h"
 
 #include <errno.h>
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,8 +31,7 @@ void *assign_take(struct assign_problem *x, size_t cnt, size_t size)
 	struct assign_chunk *c;
 	size_t len;
 
-	if (__builtin_mul_overflow(cnt, size, &len) ||
-	    __builtin_add_overflow(len, sizeof(*c), &len))
+	if (ckd_mul(&len, cnt, size) || ckd_add(&len, len, sizeof(*c)))
 		return NULL;
 	c = calloc(1, len);
 	if (!c)

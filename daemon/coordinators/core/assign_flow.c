@@ -45,7 +45,6 @@
 #include "daemon/coordinators/core/assign_impl.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -6,7 +6,6 @@
 #include "daemon/coordinators/core/assign_impl.h"
 
 #include <errno.h>
-#include <stdbool.h>
 
 /* Whether all who subscribe to anything (topics without partitions aside) subscribe to the same;
  * then they are the subscribers of *ret_topic. */

@@ -40,7 +40,6 @@
 #include "lib/base/limits.h"
 #include "lib/base/sentence.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define GROUP_NONE UINT32_MAX /* no slot */

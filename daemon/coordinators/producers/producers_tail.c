@@ -115,7 +115,7 @@ void producers_forget_pieces(struct producer *p)
 int producers_replace_pieces(struct producer *p, const struct record *rec)
 {
 	const uint32_t cnt = p->pieces.cnt;
-	uint8_t(*keys)[PRODUCER_PIECE_KEY_MAX] = cnt ? calloc(cnt, sizeof(*keys)) : NULL;
+	uint8_t (*keys)[PRODUCER_PIECE_KEY_MAX] = cnt ? calloc(cnt, sizeof(*keys)) : NULL;
 	struct record *recs = calloc(cnt + 1, sizeof(*recs));
 	int r = -ENOMEM;
 

@@ -8,7 +8,6 @@
 #include "lib/base/assert.h"
 #include "lib/base/word.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct be_caller;

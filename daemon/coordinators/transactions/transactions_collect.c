@@ -13,7 +13,7 @@ int stage_remove_records(struct txn_stage *st, bool with_decision)
 {
 	uint32_t cnt = MIN(st->cnt, TOMBSTONES_MAX);
 	struct record *recs = calloc(cnt + 1, sizeof(*recs));
-	uint8_t(*keys)[TXN_KEY_MAX] = reallocarray(NULL, cnt + 1, sizeof(*keys));
+	uint8_t (*keys)[TXN_KEY_MAX] = reallocarray(NULL, cnt + 1, sizeof(*keys));
 	int r = recs && keys ? 0 : -ENOMEM;
 
 	for (uint32_t i = 0; !r && i <= cnt; i++)

@@ -144,7 +144,7 @@ static int by_serial(const void *a, const void *b)
 {
 	const struct txn_id *const *x = a, *const *y = b;
 
-	return (*x)->be.serial < (*y)->be.serial ? -1 : (*x)->be.serial > (*y)->be.serial;
+	return ((*x)->be.serial > (*y)->be.serial) - ((*x)->be.serial < (*y)->be.serial);
 }
 
 /* Frees deleted ids and registers the others under their old serials, which the kernel knows. */

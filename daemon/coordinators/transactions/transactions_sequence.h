@@ -10,7 +10,6 @@
 
 #include "lib/base/buf.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct txn_sequence {

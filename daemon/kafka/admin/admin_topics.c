@@ -282,7 +282,7 @@ static void out_created(struct call *q, const struct admin_item *item)
 
 /* ---- DeleteTopics ---- */
 
-static void delete (struct admin_job *job, struct admin_item *item)
+static void delete(struct admin_job *job, struct admin_item *item)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_DELETE };
 	bool has_name = item->key.name.text;

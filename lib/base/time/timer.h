@@ -10,7 +10,6 @@
 #ifndef TOPICFS_BASE_TIME_TIMER_H
 #define TOPICFS_BASE_TIME_TIMER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A zeroed timer is not armed. Cancel a timer before its memory is freed or moved. */

@@ -45,7 +45,7 @@ enum keyword_kind {
 
 /* Sets of drafts. */
 #define SINCE(draft) (2U * DRAFT_2020 - (draft))
-#define UNTIL(draft) (2U * (draft)-1)
+#define UNTIL(draft) (2U * (draft) - 1)
 #define ALL SINCE(DRAFT_4)
 
 /* clang-format off */

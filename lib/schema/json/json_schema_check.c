@@ -465,10 +465,10 @@ static bool check_applicators(struct run *r, const struct visit *l)
 			return false;
 	if (!check_any(r, l))
 		return false;
-	if (p->not ) {
+	if (p->not) {
 		struct visit alone = { p, l->at, NULL, l->scope };
 
-		if (try_part(r, &alone, p->not ))
+		if (try_part(r, &alone, p->not))
 			return invalid(r, l->at, "matches the schema in \"not\"");
 	}
 	if (p->if_) {

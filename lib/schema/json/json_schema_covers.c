@@ -387,11 +387,11 @@ static bool covers_not(struct cover *c, const struct part *w, const struct conju
 			      .work = c->work,
 			      .depth = c->depth };
 
-	add(&excluded, w->not );
+	add(&excluded, w->not);
 	if (!(types_of(n) & types_of(&excluded)))
 		return true;
 	for (unsigned i = 0; i < n->cnt; i++)
-		if (n->v[i]->not &&covers(&back, n->v[i]->not, &excluded))
+		if (n->v[i]->not && covers(&back, n->v[i]->not, &excluded))
 			return true;
 	return too_strict(c, w, "not");
 }

@@ -161,7 +161,7 @@ static bool same_applicators(struct sameness *s, const struct part *x, const str
 		return false;
 	return same_list(s, &x->all_of, &y->all_of) && same_list(s, &x->any_of, &y->any_of) &&
 	       same_list(s, &x->one_of, &y->one_of) && same_list(s, &x->prefix, &y->prefix) &&
-	       assume(s, x->not, y->not ) && assume(s, x->items, y->items) &&
+	       assume(s, x->not, y->not) && assume(s, x->items, y->items) &&
 	       assume(s, x->contains, y->contains) && assume(s, x->additional, y->additional) &&
 	       assume(s, x->unevaluated_items, y->unevaluated_items) &&
 	       assume(s, x->unevaluated_members, y->unevaluated_members) &&

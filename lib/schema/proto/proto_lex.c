@@ -151,7 +151,7 @@ static unsigned get_digits(const char **p, unsigned base, unsigned max, unsigned
 {
 	unsigned cnt = 0;
 
-	for (*ret = 0; cnt < max && isxdigit((uint8_t) * *p) && !(*ret >> 100); cnt++, ++*p) {
+	for (*ret = 0; cnt < max && isxdigit((uint8_t)**p) && !(*ret >> 100); cnt++, ++*p) {
 		unsigned digit = (unsigned)hex_get(*p, 1);
 
 		if (digit >= base)

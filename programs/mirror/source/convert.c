@@ -26,9 +26,9 @@ int convert_peek(struct word bytes, struct batch_peek *ret, const char **ret_why
 	len = wire_batch_len(p, bytes.len);
 	*ret_why = p[WIRE_AT_MAGIC] < 2	  ? "it has a message format from before Kafka 0.11"
 		   : p[WIRE_AT_MAGIC] > 2 ? "it has an unknown message format"
-		   : len < 0		  ? "its length is invalid"
-		   : len > (int64_t)WIRE_PRODUCED_MAX ? TOO_LARGE
-						      : NULL;
+		   : (len < 0)		  ? "its length is invalid"
+		   : (len > (int64_t)WIRE_PRODUCED_MAX) ? TOO_LARGE
+							: NULL;
 	if (*ret_why)
 		return -EINVAL;
 	if ((size_t)len > bytes.len)

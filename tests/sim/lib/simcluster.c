@@ -51,7 +51,7 @@ void simcluster_note(struct simcluster *c, const char *who, const char *fmt, ...
 	note(c, who, text);
 }
 
-_Noreturn void simcluster_fail(struct simcluster *c, const char *fmt, ...)
+[[noreturn]] void simcluster_fail(struct simcluster *c, const char *fmt, ...)
 {
 	size_t from = c->history.len > SHOWN_LEN ? c->history.len - SHOWN_LEN : 0;
 	va_list ap;

@@ -195,7 +195,7 @@ void simcluster_use(struct simcluster *c);
 void simcluster_init(struct simcluster *c, uint64_t seed, unsigned cnt, bool prints);
 void simcluster_fini(struct simcluster *c);
 /* Prints the end of the history and the failure message, and aborts. */
-_Noreturn void simcluster_fail(struct simcluster *c, const char *fmt, ...) PRINTF_LIKE(2, 3);
+[[noreturn]] void simcluster_fail(struct simcluster *c, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void simcluster_note(struct simcluster *c, const char *who, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
 void simcluster_start(struct simcluster *c, unsigned i);
@@ -348,7 +348,7 @@ int script_main(int argc, char **argv, const struct script *all, unsigned cnt,
 	}
 /* Fails unless the condition holds for ms milliseconds. */
 #define WHILE_MS(p, ms, what)                                                                      \
-	for (int64_t until_us = (p)->c->fleet.now_us + (ms)*1000LL;                                \
+	for (int64_t until_us = (p)->c->fleet.now_us + (ms) * 1000LL;                              \
 	     (p)->c->fleet.now_us < until_us; program_sleep(p, 500))                               \
 	MUST(p, what)
 #define MUST(p, what)                                                                              \

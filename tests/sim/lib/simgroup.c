@@ -20,8 +20,8 @@ uint32_t sg_below(struct sg_world *w, uint32_t n)
 	return (uint32_t)(rnd(w) % n);
 }
 
-_Noreturn void sg_fail(struct sg_world *w, const char *file, int line, const char *what, int64_t a,
-		       int64_t b)
+[[noreturn]] void sg_fail(struct sg_world *w, const char *file, int line, const char *what,
+			  int64_t a, int64_t b)
 {
 	fprintf(stderr,
 		"seed %" PRIu64 " op %u at %" PRId64 " ms, %s:%d: %s (%" PRId64 ", %" PRId64 ")\n",

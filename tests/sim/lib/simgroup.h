@@ -95,8 +95,8 @@ struct sg_world {
 };
 
 uint32_t sg_below(struct sg_world *w, uint32_t n);
-_Noreturn void sg_fail(struct sg_world *w, const char *file, int line, const char *what, int64_t a,
-		       int64_t b);
+[[noreturn]] void sg_fail(struct sg_world *w, const char *file, int line, const char *what,
+			  int64_t a, int64_t b);
 
 #define SG_CHECK(w, x)                                                                             \
 	do {                                                                                       \

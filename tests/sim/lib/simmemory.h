@@ -6,7 +6,6 @@
 #ifndef TOPICFS_TESTS_SIMMEMORY_H
 #define TOPICFS_TESTS_SIMMEMORY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,8 +5,6 @@
 #ifndef TOPICFS_TESTS_SIMMOUNT_CO_H
 #define TOPICFS_TESTS_SIMMOUNT_CO_H
 
-#include <stdbool.h>
-
 struct co;
 
 struct co *co_new(void);

@@ -222,7 +222,7 @@ void gateway_register(struct program *p)
 	char line[32];
 
 	snprintf(line, sizeof(line), "kafka %c%u:9092 new\n", "ew"[side_of(region_of(p->c))],
-		 p -> number + 1);
+		 p->number + 1);
 	for (; !regions->stops; program_sleep(p, 700000)) {
 		if (!b->is_mounted || program_open_at(p, b, NODE_CLUSTER, "control", O_WRONLY))
 			continue;

@@ -49,7 +49,7 @@ static void print_history(enum side side, size_t max_len)
 
 static bool prints_all;
 
-_Noreturn void regions_fail(const char *invariant, const char *fmt, ...)
+[[noreturn]] void regions_fail(const char *invariant, const char *fmt, ...)
 {
 	va_list args;
 

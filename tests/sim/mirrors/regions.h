@@ -168,7 +168,7 @@ void regions_free(void);
 uint64_t regions_rnd(uint64_t n);
 void regions_note(const char *fmt, ...) PRINTF_LIKE(1, 2);
 /* Prints the end of both histories and the name of the broken invariant, and aborts. */
-_Noreturn void regions_fail(const char *invariant, const char *fmt, ...) PRINTF_LIKE(2, 3);
+[[noreturn]] void regions_fail(const char *invariant, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void regions_sleep(int64_t us);
 /* Runs fn as a program, and waits until it has returned. */
 void regions_run(struct region *r, void (*fn)(struct program *p), unsigned number);

@@ -8,7 +8,7 @@
 #define LOCAL_RECORD_BYTES 150
 #define REMOTE_RECORD_BYTES 1000
 
-static _Noreturn void fail_record(const struct ledger_record *r, const char *what)
+[[noreturn]] static void fail_record(const struct ledger_record *r, const char *what)
 {
 	simcluster_fail(simcluster_now(), "record %04u %03d (partition %u, offset %d) %s",
 			r->batch->number, (int)(r - r->batch->records), r->batch->partition, r->off,

@@ -61,7 +61,7 @@ static bool prints;
 static struct totals {
 	atomic_uint seed_cnt, record_cnt;
 	atomic_uint pairs[MIX_FEATURE_CNT][MIX_FEATURE_CNT];
-} * totals;
+} *totals;
 
 /* ---- Setup ---- */
 
@@ -204,7 +204,7 @@ static void inject_round(struct program *p)
 
 static void direct(struct program *p)
 {
-	static void (*const programs[MIX_FEATURE_CNT])(struct program * p) = {
+	static void (*const programs[MIX_FEATURE_CNT])(struct program *p) = {
 		[MIX_TIERING] = tier_checker, [MIX_RETENTION] = deleter,  [MIX_MOVES] = mix_mover,
 		[MIX_SPREAD] = spreader,      [MIX_DAMAGE] = mix_damager, [MIX_TRASH] = mix_trasher,
 	};

@@ -44,7 +44,7 @@ struct world {
 	bool has_skipped;
 };
 
-static _Noreturn void fail(const struct world *w, const char *what, int line)
+[[noreturn]] static void fail(const struct world *w, const char *what, int line)
 {
 	printf("not ok - seed %llu, line %d: %s\n", (unsigned long long)w->seed, line, what);
 	fflush(stdout);

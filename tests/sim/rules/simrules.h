@@ -12,10 +12,7 @@
 /* Enough time for background work, such as an eviction, or a snapshot and its sweep. */
 #define SETTLE_US 500000
 
-#define RULE(script, cnt)                                                                          \
-	{                                                                                          \
-		.name = #script "/" #cnt, .fn = (script), .brokers = (cnt)                         \
-	}
+#define RULE(script, cnt) { .name = #script "/" #cnt, .fn = (script), .brokers = (cnt) }
 
 struct plog;
 

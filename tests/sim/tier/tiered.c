@@ -32,7 +32,7 @@
 static struct tiered {
 	struct simcluster c;
 	bool is_calm; /* the faults are over */
-} * t;
+} *t;
 
 static void checker(struct program *p)
 {
@@ -245,8 +245,8 @@ static bool prints;
 
 static void run_seed(uint64_t seed)
 {
-	static void (*const scenarios[])(struct program * p) = { blackout, unclean_election,
-								 deposed_leader };
+	static void (*const scenarios[])(struct program *p) = { blackout, unclean_election,
+								deposed_leader };
 	struct simcluster *c;
 
 	t = calloc(1, sizeof(*t));

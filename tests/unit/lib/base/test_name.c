@@ -80,8 +80,8 @@ static void test_a_topic_name_within_a_text(void **state)
 /* Any text that people can read and a directory can be called. */
 static void test_group_names(void **state)
 {
-	static const char *const good[] = { "billing", "a b",  " ", "...", "a:b*?", "grün",
-					    "日本",    "🙂", "-", ".a",  "\"",    "\\" };
+	static const char *const good[] = { "billing", "a b", " ", "...", "a:b*?", "grün",
+					    "日本",    "🙂",  "-", ".a",  "\"",	   "\\" };
 	static const char *const bad[] = {
 		"",    ".",    "..",	"a/b",	    "/",	"a\nb",		"\x1b",	   "\x7f",
 		"a\t", "\xff", "a\xc3", "\xc2\x80", "\xc2\x9f", "\xed\xa0\x80", "\xc0\xaf"

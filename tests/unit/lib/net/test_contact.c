@@ -159,7 +159,7 @@ static void test_without_descriptors_it_waits(void **state)
 
 /* ---- Other users ---- */
 
-static _Noreturn void stranger(void (*act)(int fd), int fd)
+[[noreturn]] static void stranger(void (*act)(int fd), int fd)
 {
 	if (setresgid(65534, 65534, 65534) || setresuid(65534, 65534, 65534))
 		_exit(1);

@@ -446,10 +446,7 @@ static void test_what_is_encrypted_and_not_taken_follows(void **state)
 	UNTIL(nodes[1].messages[0] == sent);
 }
 
-#define MET_WITH_TLS(test)                                                                         \
-	{                                                                                          \
-#test "_with_tls", test, setup_met_with_tls, teardown_tls, NULL                    \
-	}
+#define MET_WITH_TLS(test) { #test "_with_tls", test, setup_met_with_tls, teardown_tls, NULL }
 
 int main(void)
 {

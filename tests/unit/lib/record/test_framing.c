@@ -10,10 +10,7 @@
 
 #include <cmocka.h>
 
-#define BYTES(literal)                                                                             \
-	{                                                                                          \
-		literal, sizeof(literal) - 1                                                       \
-	}
+#define BYTES(literal) { literal, sizeof(literal) - 1 }
 #define LZ4 "\x04\x22\x4d\x18\x60\x40\x82"
 #define LZ4_AB                                                                                     \
 	"\2\0\0\x80"                                                                               \

@@ -109,7 +109,7 @@ static void check_partition(const struct metadata_topic *t, uint32_t idx,
 	gone = nodes_of(old, old->in_sync) & (uint8_t)~in_sync;
 	for (unsigned node = 1; node <= NODE_CNT; node++)
 		if (gone >> node & 1 && metadata_find_broker(w.md, node)->duty == DUTY_REMOVED)
-			gone &= (uint8_t) ~(1U << node);
+			gone &= (uint8_t)~(1U << node);
 	assert_true(!gone || (unsigned)__builtin_popcount(fit) >=
 				     MIN(metadata_min_insync(t, idx), metadata_factor(w.md, t)));
 	w.jobs.moved += old->leaving && !p->leaving;
@@ -202,7 +202,7 @@ static void broker_starts(uint32_t node)
 			/* Records that the only replica loses are gone and no longer expected. */
 			if (is_other_disk || (cmd.may_have_lost && t->partitions &&
 					      t->partitions[k].replica_cnt > 1))
-				w.has_all[i][k] &= (uint8_t) ~(1U << node);
+				w.has_all[i][k] &= (uint8_t)~(1U << node);
 	}
 	/* The join fails only if the broker was removed. */
 	if (happens(&cmd))

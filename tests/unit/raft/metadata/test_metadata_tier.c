@@ -243,9 +243,8 @@ static void test_a_rescue_starts_a_new_incarnation(void **state)
 
 static void test_golden_bytes(void **state)
 {
-	static const uint8_t want[75] = {
-		1, 37, [34] = 9, [42] = 'o', [58] = 4, [59] = 5, [63] = 6, [67] = 7
-	};
+	static const uint8_t want[75] = { 1,	    37,	      [34] = 9, [42] = 'o',
+					  [58] = 4, [59] = 5, [63] = 6, [67] = 7 };
 	struct metadata_cmd cmd = { .kind = METADATA_TIER,
 				    .time_ms = 9,
 				    .topic_id = "o",
