@@ -48,9 +48,10 @@ def write_steadily(path, longest):
 def measure(topics, data, plain):
     os.mkdir(f"{topics}/steady")
     paths = {"topicfs": f"{topics}/steady/0", "plain file": plain}
+    forking = multiprocessing.get_context("fork")
     longest = {side: multiprocessing.RawValue("q") for side in paths}
-    writers = [multiprocessing.Process(target=write_steadily, args=(path, longest[side]),
-                                       daemon=True) for side, path in paths.items()]
+    writers = [forking.Process(target=write_steadily, args=(path, longest[side]),
+                               daemon=True) for side, path in paths.items()]
     results = {side: {} for side in paths}
     for writer in writers:
         writer.start()

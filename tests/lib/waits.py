@@ -1,7 +1,19 @@
 """Waiting for what happens, instead of looking again after a while. For the programs that run
 tests; cases have t.py."""
+import ctypes
 import os
 import select
+
+SYS_PIDFD_OPEN = 434  # on every architecture
+libc = ctypes.CDLL(None, use_errno=True)
+
+
+def pidfd_open(pid, flags=0):
+    """A Python that was built with old kernel headers, such as conda's, lacks os.pidfd_open()."""
+    fd = libc.syscall(SYS_PIDFD_OPEN, pid, flags)
+    if fd < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return fd
 
 
 def reap_timed(process):
@@ -47,7 +59,7 @@ class Changes:
             poll.register(fd, select.POLLIN)
         try:
             for pid in pids:
-                pidfds.append(os.pidfd_open(pid))
+                pidfds.append(pidfd_open(pid))
                 poll.register(pidfds[-1], select.POLLIN)
             poll.poll(max(limit_s, 0) * 1000)
         except ProcessLookupError:

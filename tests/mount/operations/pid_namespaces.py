@@ -7,6 +7,7 @@ import fcntl
 import threading
 
 from three import *
+from waits import pidfd_open
 from web import Web
 
 libc = ctypes.CDLL(None, use_errno=True)
@@ -225,7 +226,7 @@ def check_cluster():
 
 
 try:
-    os.close(os.pidfd_open(os.getpid(), os.O_EXCL))
+    os.close(pidfd_open(os.getpid(), os.O_EXCL))
     has_thread_pidfds = True
 except OSError:
     has_thread_pidfds = False
