@@ -55,11 +55,12 @@ static int batch_init(struct batch_of *b, uint32_t cnt, bool json)
 	return -ENOMEM;
 }
 
-/* Whether the JSON names another topic. A copied record is partitioned by its key. Without a
- * key, it stays with the other records of its original partition. */
+/* Whether the JSON was read from another topic. A copied record is partitioned by its key. Without
+ * a key, it stays with the other records of its original partition. An indexed topic grows only by
+ * being created again, so its own name may be that of a topic with other partitions. */
 static bool is_copy(const struct be_topic *t, const struct json_record *j, const struct buf *arena)
 {
-	return j->topic.len && (j->topic.len != strlen(t->name) ||
+	return j->topic.len && (t->has_key_index || j->topic.len != strlen(t->name) ||
 				memcmp(arena->data + j->topic.pos, t->name, j->topic.len) != 0);
 }
 
