@@ -82,7 +82,7 @@ FOLDERS += daemon/kafka
 daemon/kafka_SRC := connection.c describe.c describe_quorum.c fetch.c \
 	fetch_ahead.c \
 	fetch_file.c fetch_records.c fetch_session.c fetch_wait.c forward.c front.c gateways.c \
-	intake.c mirror_peer.c pressure.c \
+	intake.c mirror_peer.c misplaced.c pressure.c \
 	offsets.c originals.c produce.c produce_codec.c producer_id.c request.c \
 	offsets_watch.c state_turn.c \
 	transact.c transact_describe.c transact_job.c transact_offsets.c transact_produce.c \

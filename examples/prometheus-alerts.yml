@@ -86,6 +86,14 @@ groups:
           summary: A future timestamp blocks retention
           description: The health file has the cause and the fix.
 
+      - alert: TopicfsKeysMisplaced
+        expr: topicfs_health_problems{name="keys-misplaced"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: An indexed topic rejects a producer's records for their partition
+          description: The health file has the cause and the fix.
+
       - alert: TopicfsMoveStalled
         expr: topicfs_health_problems{name="move-stalled"} > 0
         labels:

@@ -61,6 +61,7 @@ static void scan(struct broker *b, struct health *h)
 	if (b->host.cluster)
 		cluster_health(b->host.cluster, &b->health->unheard, &b->health->restarting, h);
 	transactions_health(b->host.transactions, h);
+	misplaced_health(&b->front.misplaced, &b->host, h);
 	trash_health(&b->trash, h);
 	check_logins(b, h);
 	shared_settings_health(&b->host, h);

@@ -55,6 +55,9 @@
 	X(RETENTION_BLOCKED, "retention-blocked", WARNING, \
 	  "write 'delete-records TOPIC PARTITION OFFSET' to cluster/control, and set the " \
 	  "topic's message.timestamp.after.max.ms") \
+	X(KEYS_MISPLACED, "keys-misplaced", WARNING, \
+	  "let the key choose the partition, and with librdkafka set " \
+	  "partitioner=murmur2_random") \
 	X(MEMORY_EXHAUSTED, "memory-exhausted", WARNING, \
 	  "find the user with 'grep ENOMEM errors' there, or raise memory.budget.bytes") \
 	X(TRASH_PURGED, "trash-purged", WARNING, \

@@ -11,6 +11,7 @@
 
 #include "daemon/core/host.h"
 #include "daemon/kafka/forward.h"
+#include "daemon/kafka/misplaced.h"
 #include "daemon/kafka/originals.h"
 #include "daemon/kafka/pressure.h"
 #include "lib/protocol/stream.h"
@@ -51,6 +52,7 @@ struct kafka_front {
 	struct id_block ids;
 	struct forwarder forwarder;
 	struct pressure pressure;
+	struct misplaced misplaced;
 };
 
 /* Initializes the front end and offers its service. */

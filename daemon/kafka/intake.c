@@ -1,6 +1,7 @@
 #include "daemon/kafka/intake.h"
 
 #include "daemon/kafka/connection.h"
+#include "daemon/kafka/front.h"
 #include "replication/part_key_home.h"
 #include "replication/record_check.h"
 
@@ -108,9 +109,10 @@ static void list_invalid(struct intake *in, const struct be_partition *p, int64_
 }
 
 /* A batch satisfies max.message.bytes if it fits as it was sent, or if each of its records fits. */
-static int check_records(struct intake *in, const struct be_partition *p, int64_t now_ms,
+static int check_records(struct intake *in, const struct request *req, const struct be_partition *p,
 			 struct be_why *why)
 {
+	const int64_t now_ms = req->host->now_ms;
 	const struct be_topic *t = p->topic;
 	int64_t sent_len = in->head.base_offset ? in->head.base_offset : (int64_t)in->head.len;
 	uint32_t max = sent_len <= t->max_message_bytes ? MESSAGE_MAX_LIMIT : t->max_message_bytes;
@@ -120,6 +122,8 @@ static int check_records(struct intake *in, const struct be_partition *p, int64_
 		r = batch_check_size(&in->recs[i], max, why);
 		if (!r)
 			r = check_content(p, &in->recs[i], now_ms, why);
+		if (r && topic_check_home(t, p->number, &in->recs[i], &(struct be_why){ 0 }))
+			misplaced_note(&req->front->misplaced, req, t);
 	}
 	buf_reset(&in->invalid);
 	if (r && (request_error(r) == ERROR_INVALID_RECORD ||
@@ -141,7 +145,7 @@ int intake_decode(struct intake *in, const struct request *r, const struct be_pa
 		return why_fail(why, request_error(err),
 				err == -ENOMEM ? "out of memory"
 					       : "a record of the batch is malformed");
-	err = check_records(in, p, r->host->now_ms, why);
+	err = check_records(in, r, p, why);
 	return err ? request_error(err) : ERROR_NONE;
 }
 
@@ -224,7 +228,7 @@ int intake_take(struct intake *in, const struct request *r, const struct be_part
 	err = expand(in);
 	if (err)
 		return why_fail(why, request_error(err), "cannot decompress the batch");
-	err = check_records(in, p, r->host->now_ms, why);
+	err = check_records(in, r, p, why);
 	return err ? request_error(err) : ERROR_NONE;
 }
 

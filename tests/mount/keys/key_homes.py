@@ -4,6 +4,7 @@ from clients import *
 from confluent_kafka import KafkaError, Producer
 from confluent_kafka.admin import (AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource,
                                    NewPartitions, NewTopic)
+from health import await_clear, await_problem
 from sites import *
 from web import *
 
@@ -90,7 +91,7 @@ def send(producer, name, **where):
 
 def check_kafka(codec):
     settings = {"bootstrap.servers": site.address, "partitioner": "murmur2_random",
-                "compression.type": codec, "log_level": 0}
+                "compression.type": codec, "log_level": 0, "client.id": "fleet\n1"}
     producer = Producer(settings)
     for name in "full", "t":
         producer.list_topics(name, 30)
@@ -131,3 +132,6 @@ for broker_cnt in 1, 3:
         site.converge("t")
         for reader in site:
             assert_eq(total, reader.read("topics/t/keys/anna/all").count(b"\n"))
+        await_problem("keys-misplaced", "topics/t", rf"client 'fleet\?1' .*{HINT}", node.mnt)
+        node.append("topics/t/config", b"key.index=false\n")
+        await_clear("keys-misplaced", "topics/t", node.mnt)
