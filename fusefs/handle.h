@@ -13,17 +13,18 @@
 /* How an open file is read. The relay stores these values, so they must not change. */
 enum read_mode {
 	READ_NONE,
-	READ_TEXT,    /* a snapshot made at open */
-	READ_PLAIN,   /* the growing file */
-	READ_LINES,   /* a stream or range of one partition in lines */
-	READ_WINDOW,  /* json, msg, and everything of `all` */
-	READ_ANSWERS, /* a produce file opened read-write */
-	READ_MEMBER,  /* a group's stream */
-	READ_JOIN,    /* `join`, opened read-write */
-	READ_REMOTE,  /* of a group that another broker coordinates */
-	READ_LOST,    /* nothing works: of the broker before, and what it was is not known */
-	READ_QUEUE,   /* a queue's stream, or `receive` */
-	READ_VALUE,   /* keys/KEY/value */
+	READ_TEXT,	/* a snapshot made at open */
+	READ_PLAIN,	/* the growing file */
+	READ_LINES,	/* a stream or range of one partition in lines */
+	READ_WINDOW,	/* json, msg, and everything of `all` */
+	READ_ANSWERS,	/* a produce file opened read-write */
+	READ_MEMBER,	/* a group's stream */
+	READ_JOIN,	/* `join`, opened read-write */
+	READ_REMOTE,	/* of a group that another broker coordinates */
+	READ_LOST,	/* nothing works: of the broker before, and what it was is not known */
+	READ_QUEUE,	/* a queue's stream, or `receive` */
+	READ_VALUE,	/* keys/KEY/value */
+	READ_NEW_VALUE, /* the same, opened for writing */
 };
 
 #define HANDLE_MAGIC 0x68646c65U

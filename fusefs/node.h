@@ -160,9 +160,10 @@ struct node {
 	struct node_value {
 		uint64_t size;
 		int64_t time_ms;
-	} value;	  /* of keys/KEY/value, as of its lookup or open */
-	struct view view; /* NODE_DATA, NODE_STREAM, NODE_OFFSET */
-	char *name;	  /* owned; the name it was looked up by */
+	} value;	    /* of keys/KEY/value, as of its lookup or open */
+	bool is_write_only; /* the value was not looked up, because its user may not read it */
+	struct view view;   /* NODE_DATA, NODE_STREAM, NODE_OFFSET */
+	char *name;	    /* owned; the name it was looked up by */
 	uint32_t idx, next_free;
 	/* Open files that may write, and the size that the last stat was told. */
 	uint32_t writers;

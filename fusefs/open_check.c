@@ -3,6 +3,7 @@
  */
 #include "fusefs/groups/group.h"
 #include "fusefs/keys/key_files.h"
+#include "fusefs/keys/key_writer.h"
 #include "fusefs/trash.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/schema_file.h"
@@ -54,10 +55,6 @@ int open_check(const struct fs *fs, const struct where *w, int flags, const char
 		*ret_why = KEY_NO_INDEX_TEXT;
 		return -EOPNOTSUPP;
 	}
-	if (writes && w->kind == NODE_DATA && w->node->view.what == VIEW_VALUE) {
-		*ret_why = KEY_FILES_TEXT;
-		return -EPERM;
-	}
 	if (writes && w->kind == NODE_DATA && w->node->view.has_at &&
 	    (!conditional_accepts(&w->node->view) || view_wait_ms(w->node->name) >= 0)) {
 		*ret_why = w->key ? KEY_FILES_TEXT
@@ -94,5 +91,5 @@ int open_check(const struct fs *fs, const struct where *w, int flags, const char
 		*ret_why = "this key is not a valid file name: write the record to all.json";
 		return -ENOENT;
 	}
-	return 0;
+	return writes && where_is_value(w) ? key_writer_check_open(fs, w, flags, ret_why) : 0;
 }

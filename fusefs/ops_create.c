@@ -1,5 +1,6 @@
 /*
- * Creating, renaming and linking files. Only the files of a schema subject can be created.
+ * Creating, renaming and linking files. Only the files of a schema subject and the value of a key
+ * can be created.
  */
 #include "fusefs/groups/group.h"
 #include "fusefs/keys/key_files.h"
@@ -61,11 +62,12 @@ static void refuse_create(struct fs_req *req, const struct where *w, const char 
 						    : "cannot create files here");
 }
 
-/* Of a schema the kernel is told that there is no such call. From then on, for all names, it makes
- * a file by mknod and opens it as any other, so that an open file always has a name of its own. */
+/* Of a schema or a value the kernel is told that there is no such call. From then on, for all
+ * names, it makes a file by mknod and opens it as any other, so that an open file always has a name
+ * of its own. */
 void op_create(struct fs_req *req, const struct where *w)
 {
-	if (w->kind == NODE_SUBJECT)
+	if (w->kind == NODE_SUBJECT || key_is_value_name(w, req->in.name))
 		fs_reply_err(req, -ENOSYS);
 	else
 		refuse_create(req, w, req->in.name);
@@ -82,6 +84,17 @@ static void reply_made(struct fs_req *req, uint64_t id)
 	fs_reply_entry(req, id, &st);
 }
 
+static void make_value(struct fs_req *req, const struct where *dir, const char *name)
+{
+	uint64_t id;
+	const int r = key_make_value(req->fs, dir, name, &id);
+
+	if (r)
+		fs_reply_err(req, r);
+	else
+		reply_made(req, id);
+}
+
 void op_mknod(struct fs_req *req, const struct where *w)
 {
 	const char *name = req->in.name;
@@ -89,6 +102,8 @@ void op_mknod(struct fs_req *req, const struct where *w)
 
 	if (!S_ISREG(req->in.mode))
 		fs_refuse(req, -EPERM, w, name, "cannot create files here");
+	else if (key_is_value_name(w, name))
+		make_value(req, w, name);
 	else if (w->kind != NODE_SUBJECT)
 		refuse_create(req, w, name);
 	else if (!schema_file_make(req, w, name, &id))

@@ -528,7 +528,7 @@ void op_lseek(struct fs_req *req, struct handle *h)
 		return;
 	if (h->mode == READ_TEXT)
 		end = text_end(h);
-	else if (h->mode == READ_VALUE)
+	else if (h->view.what == VIEW_VALUE && h->node)
 		end = h->node->value.size;
 	else if (h->range)
 		end = range_size(h);
@@ -540,7 +540,7 @@ void op_lseek(struct fs_req *req, struct handle *h)
 		fs_reply_err(req, -ENXIO);
 	} else if (whence == SEEK_HOLE) {
 		fs_reply_value(req, end);
-	} else if (h->mode == READ_TEXT || h->mode == READ_VALUE || h->range) {
+	} else if (h->mode == READ_TEXT || h->view.what == VIEW_VALUE || h->range) {
 		fs_reply_value(req, req->in.pos);
 	} else {
 		partition_file_seek_data(req, h, (uint64_t)off);
@@ -549,12 +549,16 @@ void op_lseek(struct fs_req *req, struct handle *h)
 
 /*
  * Nothing is allocated ahead, and a log is not made longer. Not ENOSYS: of EOPNOTSUPP the C
- * library's posix_fallocate() makes writes of NUL bytes, which would be records.
+ * library's posix_fallocate() makes writes of NUL bytes, which would be records. A new
+ * value takes those like any file, and cp tolerates only that error when it punches a hole.
  */
 void op_fallocate(struct fs_req *req, struct handle *h)
 {
-	fs_refuse_handle(req, -EPERM, h,
-			 "fallocate is not supported: a log grows only by appending");
+	if (h->mode == READ_NEW_VALUE)
+		fs_reply_err(req, -EOPNOTSUPP);
+	else
+		fs_refuse_handle(req, -EPERM, h,
+				 "fallocate is not supported: a log grows only by appending");
 }
 
 static void on_lock_interrupt(struct fs_req *req, void *data)

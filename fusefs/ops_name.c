@@ -4,10 +4,12 @@
 #include "daemon/core/backend/backend_groups.h"
 #include "daemon/core/backend/backend_schemas.h"
 #include "daemon/core/backend/backend_topics.h"
+#include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/kernel/inode_size.h"
 #include "fusefs/keys/key_files.h"
+#include "fusefs/keys/key_writer.h"
 #include "fusefs/links/link_names.h"
 #include "fusefs/listing.h"
 #include "fusefs/ops.h"
@@ -353,6 +355,8 @@ void op_setattr(struct fs_req *req, const struct where *w)
 {
 	const struct fs_args *in = &req->in;
 	struct fs *fs = req->fs;
+	struct handle *h = slots_find(&fs->files, in->fh);
+	const bool sizes_value = in->flags & FS_SET_SIZE && h && is_key_writer(h);
 	struct stat now;
 
 	if (where_is_gone(w)) {
@@ -366,10 +370,12 @@ void op_setattr(struct fs_req *req, const struct where *w)
 		remote_attr(req, w);
 		return;
 	}
+	if (sizes_value && !key_writer_truncate(req, h, in->pos))
+		return;
+	file_memory_update(fs, in->fh);
 	fs_attr(fs, w, req->caller.uid, &now);
-	if (in->flags & FS_SET_SIZE &&
-	    append_only_stops_truncate(req, w, slots_find(&fs->files, in->fh), (off_t)in->pos,
-				       now.st_size))
+	if (in->flags & FS_SET_SIZE && !sizes_value &&
+	    append_only_stops_truncate(req, w, h, (off_t)in->pos, now.st_size))
 		return;
 	inode_size_adjust(req, w, &now);
 	/* Times are accepted and stay what they are. */
@@ -616,6 +622,11 @@ void op_unlink(struct fs_req *req, const struct where *w)
 				"last minute, like rm -r; delete schemas from another process");
 		else
 			schema_file_unlink(req, w, name);
+		return;
+	}
+	/* No listing has this name, so a recursive delete never gets here. */
+	if (key_is_value_name(w, name)) {
+		key_value_unlink(req, w, name);
 		return;
 	}
 	remember_remover(fs, req, w);

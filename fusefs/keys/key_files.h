@@ -8,10 +8,10 @@
 #include "fusefs/file_ops.h"
 
 #define KEY_NO_INDEX_TEXT "this topic has no key index: create it with key.index=true"
-#define KEY_DELETE_TEXT "; to delete a key's value, append {\"value\":null} to keys/KEY/all.json"
+#define KEY_DELETE_TEXT "; to delete a key's value, remove keys/KEY/value"
 #define KEY_FILES_TEXT                                                                             \
-	"to write a key, append to keys/KEY/all, or to keys/KEY/all@OFFSET for a conditional "     \
-	"write"
+	"to write a key, replace keys/KEY/value, append to keys/KEY/all, or append to "            \
+	"keys/KEY/all@OFFSET for a conditional write"
 
 /* Whether key_look_up() resolves this name. */
 static inline bool key_has_name(const struct where *dir, const char *name)
@@ -29,6 +29,11 @@ static inline bool key_is_value_name(const struct where *dir, const char *name)
 	       view.what == VIEW_VALUE;
 }
 
+static inline bool where_is_value(const struct where *w)
+{
+	return w->kind == NODE_DATA && w->node->view.what == VIEW_VALUE;
+}
+
 /* Fails if the index was turned off, or the key has moved, since the file was opened. */
 MUST_CHECK static inline int key_check_open_file(const struct handle *h, struct be_why *why)
 {
@@ -42,6 +47,10 @@ MUST_CHECK static inline int key_check_open_file(const struct handle *h, struct 
 /* key_names.c. Returns false if it has rejected the request, or scheduled a retry. */
 MUST_CHECK bool key_look_up(struct fs_req *req, const struct where *dir, const char *name,
 			    uint64_t *ret_id);
+/* The node of a value that is about to be written, for which key_is_value_name() is true. Nothing
+ * is stored yet. Fails with -ENOMEM. */
+MUST_CHECK int key_make_value(struct fs *fs, const struct where *dir, const char *name,
+			      uint64_t *ret_id);
 
 /* key_value.c. Finds a key's newest record, which is borrowed like the result of part_batch().
  * Returns -ENOENT if there is none or it is a tombstone, -EAGAIN, or another error with why. */

@@ -3,6 +3,7 @@
  */
 #include "fusefs/keys/key_files.h"
 
+#include "fusefs/permission/permission.h"
 #include "lib/record/key_path.h"
 
 #include <stdio.h>
@@ -52,6 +53,28 @@ static int find_value(struct fs_req *req, const struct where *w, const struct vi
 	return r;
 }
 
+int key_make_value(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
+{
+	const struct where w = { .kind = NODE_DATA, .topic = dir->topic, .key = dir->key };
+	struct view view;
+
+	if (view_parse_key(name, &view))
+		ASSERT(!"the caller has checked the name");
+	view.key_tag = dir->key->tag;
+	return node_new(fs, &w, &view, name, ret_id);
+}
+
+/* A user who may only write gets the same result whether or not the key has a value. */
+static int hide_value(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id)
+{
+	const int r = key_make_value(fs, dir, name, ret_id);
+	struct where made;
+
+	if (!r && node_find(fs, *ret_id, &made))
+		made.node->is_write_only = true;
+	return r;
+}
+
 /* Returns -EINPROGRESS if the request waits for the read barrier. */
 static int find_file(struct fs_req *req, const struct where *dir, const char *name,
 		     uint64_t *ret_id, struct be_why *why)
@@ -68,6 +91,8 @@ static int find_file(struct fs_req *req, const struct where *dir, const char *na
 	view.key_tag = dir->key->tag;
 	if (view.what == VIEW_KEY)
 		return node_new(req->fs, &w, &view, name, ret_id);
+	if (!permission_may_read_records(req, dir))
+		return hide_value(req->fs, dir, name, ret_id);
 	return fs_makes_sure(req, &w) ? -EINPROGRESS
 				      : find_value(req, &w, &view, name, ret_id, why);
 }

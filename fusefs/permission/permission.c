@@ -2,7 +2,6 @@
 
 #include "daemon/core/backend/backend_access.h"
 #include "fusefs/forward/guest.h"
-#include "fusefs/keys/key_files.h"
 #include "fusefs/session.h"
 #include "fusefs/trash.h"
 #include "lib/protocol/group_file.h"
@@ -242,6 +241,12 @@ int permission_check_group_change(struct fs_req *req, struct handle *h, uint8_t 
 
 /* ---- Attributes ---- */
 
+/* A writer sees the attributes of its own new value. */
+static bool is_hidden_value(const struct where *w)
+{
+	return w->node && w->node->is_write_only && !w->node->writers;
+}
+
 void permission_access(struct fs_req *req, const struct where *w)
 {
 	const unsigned mask = req->in.mode;
@@ -257,7 +262,8 @@ void permission_access(struct fs_req *req, const struct where *w)
 		key_dir_enter(&k.fs->keys, k.w.key);
 	if (mask & MAY_WRITE)
 		choose_write(&k);
-	require_bits(&k, mask);
+	/* Whether the value exists is part of the records. */
+	require_bits(&k, mask ?: is_hidden_value(w) ? MAY_READ : 0);
 	/* A listing asks this of each entry. That is not an attempt, so `errors` omits it. */
 	if (k.target.is_dir && mask & MAY_READ)
 		fs_reply_err(req, k.err);
@@ -326,12 +332,13 @@ static void require_records(struct check *k)
 		deny(k, on, ACL_READ, MAY_READ, v);
 }
 
-static void require_lookup(struct check *k, const char *name)
+bool permission_may_read_records(struct fs_req *req, const struct where *dir)
 {
-	if (k->target.on.type)
-		require_bits(k, MAY_SEARCH);
-	if (key_is_value_name(&k->w, name))
-		require_records(k);
+	struct check k;
+
+	begin(&k, req, dir);
+	require_records(&k);
+	return !k.err;
 }
 
 /* Checks a request that adds a name to a directory, or that removes one. */
@@ -385,13 +392,16 @@ bool permission_admits(struct fs_req *req, const struct where *w)
 	struct fs_args *in = &req->in;
 	struct check k;
 
-	if (in->op == FS_GETATTR || in->op == FS_ACCESS || guest_is_trusted(req->fs))
+	if ((in->op == FS_GETATTR && !is_hidden_value(w)) || in->op == FS_ACCESS ||
+	    guest_is_trusted(req->fs))
 		return true;
 	begin(&k, req, w);
 	if (in->op == FS_RENAME)
 		return admits_rename(&k, in);
 	if (in->op == FS_LOOKUP)
-		require_lookup(&k, in->name);
+		require_bits(&k, k.target.on.type ? MAY_SEARCH : 0);
+	else if (in->op == FS_GETATTR)
+		require_records(&k);
 	else if (in->op == FS_OPEN)
 		require_open(&k, in->flags);
 	else if (in->op == FS_OPENDIR)

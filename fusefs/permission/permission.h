@@ -17,6 +17,8 @@
 
 /* Checks a request about the node w. Returns false if it has rejected the request. */
 bool permission_admits(struct fs_req *req, const struct where *w);
+/* Whether the caller may read the records of a topic's directory. It rejects nothing. */
+bool permission_may_read_records(struct fs_req *req, const struct where *dir);
 /* Replies to ACCESS. */
 void permission_access(struct fs_req *req, const struct where *w);
 

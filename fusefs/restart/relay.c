@@ -95,7 +95,8 @@ static void drop_rest(struct relay *r, struct relay_file *f)
 {
 	unsigned which = f->written & 1;
 
-	if (f->long_len <= LONG_KEPT || f->lines[which].tail_len > LONG_KEPT)
+	if (f->long_len <= LONG_KEPT || f->lines[which].tail_len > LONG_KEPT ||
+	    f->mode == READ_NEW_VALUE)
 		return;
 	drop_long(r, line_pos(r, f, which) + LONG_KEPT, f->long_len - LONG_KEPT);
 	if (f->lines[!which].tail_len <= LONG_KEPT)
@@ -686,6 +687,27 @@ int relay_get_bytes(struct relay *r, const struct handle *h, struct buf *out)
 		return -EIO;
 	out->len = l->tail_len;
 	return 0;
+}
+
+int relay_put_contents(struct fs *fs, const struct handle *h, uint64_t pos, const void *data,
+		       size_t len)
+{
+	struct relay_file *f = fs->relay ? file_of(fs, h) : NULL;
+
+	PRE(h->mode == READ_NEW_VALUE && pos + len <= MESSAGE_MAX_LIMIT);
+	if (!f || f->fh != h->fh)
+		return 0;
+	f->long_len = MAX(f->long_len, pos + len);
+	return put_long(fs->relay, line_pos(fs->relay, f, 0) + pos, data, len);
+}
+
+int relay_get_contents(struct relay *r, const struct handle *h, size_t len, struct buf *out)
+{
+	const struct relay_file *f = &r->m->files[(uint32_t)h->fh];
+	const int err = buf_reserve(out, len) ?: get_long(r, line_pos(r, f, 0), out->data, len);
+
+	out->len = err ? 0 : len;
+	return err;
 }
 
 void relay_put_poll(struct fs *fs, const struct handle *h)

@@ -256,6 +256,12 @@ void relay_put_place(struct fs *fs, const struct handle *h, const struct relay_p
  * fills an empty buffer with the last state saved, if there is one. */
 void relay_put_bytes(struct fs *fs, const struct handle *h, const struct iovec *iov, int cnt);
 MUST_CHECK int relay_get_bytes(struct relay *r, const struct handle *h, struct buf *out);
+/* The contents of a new value, of up to MESSAGE_MAX_LIMIT bytes, which change in place. Such a
+ * file's relay_put_bytes() are limited to RELAY_LINE_LEN. The first function needs no relay. */
+MUST_CHECK int relay_put_contents(struct fs *fs, const struct handle *h, uint64_t pos,
+				  const void *data, size_t len);
+MUST_CHECK int relay_get_contents(struct relay *r, const struct handle *h, size_t len,
+				  struct buf *out);
 void relay_put_poll(struct fs *fs, const struct handle *h);
 void relay_put_mode(struct fs *fs, const struct handle *h);
 void relay_put_answers(struct fs *fs, const struct handle *h);

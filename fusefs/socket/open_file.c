@@ -4,6 +4,7 @@
 #include "fusefs/socket/service_impl.h"
 
 #include "fusefs/groups/member_state.h"
+#include "fusefs/keys/key_writer.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/last_line.h"
 #include "fusefs/write/rdwr.h"
@@ -96,6 +97,8 @@ void open_file_abandon(struct client *c)
 
 		held_line_discard(c->fs, h, cause);
 		last_line_discard(c->fs, h, cause);
+		if (is_key_writer(h))
+			key_writer_discard(c->fs, h, cause);
 	}
 	if (h && c->delays_goodbye && c->thin->file.is_unsynced)
 		client_ask(c, (struct fs_args){ FS_FSYNC, .fh = c->fh }, on_last_sync);

@@ -3,6 +3,8 @@
  */
 #include "fusefs/socket/service_impl.h"
 
+#include "fusefs/keys/key_files.h"
+
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -212,7 +214,12 @@ static void on_attr(struct client *c)
 static bool needs_only_lookup(const struct client *c)
 {
 	enum files_op op = c->q.op;
+	struct where w;
 
+	/* A user who may only write has no access to the attributes of a value. */
+	if ((op == FILES_OPEN || op == FILES_PUT) && c->q.flags & O_TRUNC &&
+	    node_find(c->fs, c->node.id, &w) && where_is_value(&w))
+		return true;
 	return op == FILES_MKDIR || op == FILES_RMDIR || op == FILES_UNLINK ||
 	       client_op(c) == THIN_LOOKUP || (op == FILES_OPEN && client_is_extended(c));
 }
@@ -277,6 +284,8 @@ void path_begin(struct client *c)
 		*flags = (*flags & ~(uint32_t)(O_ACCMODE | O_PATH)) | O_WRONLY;
 	if (files_is_query(&c->q))
 		*flags = O_RDWR | O_NONBLOCK;
+	if (client_op(c) == THIN_REOPEN)
+		*flags |= thin_state_reopen_flags(c);
 	path_forget(c, &c->dir);
 	path_forget(c, &c->node);
 	c->node.id = NODE_ROOT;

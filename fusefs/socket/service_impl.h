@@ -165,6 +165,8 @@ void thin_truncate(struct client *c);
 void thin_rename(struct client *c);
 
 /* thin_state.c */
+/* The flags that a THIN_REOPEN needs besides its own. */
+uint32_t thin_state_reopen_flags(const struct client *c);
 /* Call these before and after an open. If the second one fails, close the file. */
 MUST_CHECK int thin_state_check_open(struct client *c);
 MUST_CHECK int thin_state_on_open(struct client *c);

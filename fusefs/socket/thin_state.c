@@ -5,6 +5,7 @@
  *	reader:    see reader_resume.c
  *	appender:  u64 lines, u64 skipped lines, u64 conditional offsets, u8 appender_flag
  *	producer:  u64 session
+ *	value:     u8 whether it is sealed (keys/key_writer.h)
  *
  * The state is not trusted. It is applied to a file that has passed all checks of an ordinary open.
  */
@@ -15,6 +16,7 @@
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote_impl.h"
 #include "fusefs/groups/stream_commit.h"
+#include "fusefs/keys/key_writer.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/socket/reader_resume.h"
 #include "fusefs/write/conditional.h"
@@ -32,7 +34,14 @@
 /* The most end offsets in the response to an ordinary lookup. */
 #define CHEAP_ENDS_MAX 64U
 
-enum state_kind { STATE_NONE, STATE_READER, STATE_APPENDER, STATE_PRODUCER, STATE_CONTROL };
+enum state_kind {
+	STATE_NONE,
+	STATE_READER,
+	STATE_APPENDER,
+	STATE_PRODUCER,
+	STATE_CONTROL,
+	STATE_VALUE
+};
 enum appender_flag {
 	APPENDER_HAS_ANSWERS = 1 << 0,
 	APPENDER_WAS_REFUSED = 1 << 1, /* its last write had a bad line */
@@ -62,6 +71,8 @@ static enum state_kind kind_of(const struct handle *h)
 		return h->kind == NODE_DATA ? STATE_READER : STATE_NONE;
 	if (h->kind == NODE_PRODUCER)
 		return STATE_PRODUCER;
+	if (is_key_writer(h))
+		return STATE_VALUE;
 	if (h->ops->produces)
 		return STATE_APPENDER;
 	return h->can_read ? STATE_NONE : STATE_CONTROL;
@@ -74,6 +85,8 @@ static bool is_input_lost(const struct handle *h)
 {
 	if (h->starved_hash || !held_line_can_move(h) || schema_file_is_pending(h))
 		return true;
+	if (is_key_writer(h))
+		return key_writer_progress(h).is_lost;
 	return h->ops->produces &&
 	       (producer_of(h)->tail_err || h->marks.is_unhandled ||
 		(producer_of(h)->tail.len && h->marks.is_doubtful) ||
@@ -123,6 +136,8 @@ static bool put_state(struct fs *fs, const struct handle *h, struct buf *out,
 	*ret_frontier = kind == STATE_PRODUCER ? hand_over(fs, h).next : h->frontier;
 	if (kind == STATE_PRODUCER)
 		buf_put_le64(out, hand_over(fs, h).session);
+	if (kind == STATE_VALUE)
+		buf_put_u8(out, key_writer_progress(h).is_sealed);
 	if (kind == STATE_APPENDER) {
 		buf_put_le64(out, producer_of(h)->line_cnt);
 		buf_put_le64(out, producer_of(h)->left_cnt);
@@ -168,6 +183,13 @@ static bool skips_close_sync(const struct fs *fs, const struct handle *h)
 				      : h->mode == READ_ANSWERS || is_conditional(h);
 }
 
+static size_t held_len_of(const struct handle *h)
+{
+	if (is_key_writer(h))
+		return key_writer_progress(h).held_len;
+	return held_line_len(h) + (h->ops->produces ? producer_of(h)->tail.len : 0);
+}
+
 static void describe(struct client *c, struct handle *h, struct thin_response *a, struct buf *state)
 {
 	const bool needs_size = !h->can_write && !(h->kind == NODE_DATA && h->view.is_plain);
@@ -183,12 +205,12 @@ static void describe(struct client *c, struct handle *h, struct thin_response *a
 	a->traits = (c->is_seekable ? 0 : THIN_IS_STREAM) | (needs_size ? THIN_NEEDS_SIZE : 0) |
 		    (f->is_torn ? THIN_IS_TORN : 0) | (f->has_ended ? THIN_HAS_ENDED : 0);
 	a->traits |= (kind_of(h) == STATE_APPENDER ? THIN_APPENDS : 0) |
+		     (is_key_writer(h) ? THIN_REPLACES : 0) |
 		     (handle_is_gone(h) ? THIN_IS_GONE : 0) |
 		     (stream_is_bytewise(h) ? THIN_IS_BYTEWISE : 0) |
 		     (h->marks.fails_close ? THIN_FAILS_CLOSE : 0) |
 		     (skips_close_sync(c->fs, h) ? THIN_SKIPS_CLOSE_SYNC : 0);
-	a->held_len =
-		(uint32_t)(held_line_len(h) + (h->ops->produces ? producer_of(h)->tail.len : 0));
+	a->held_len = (uint32_t)held_len_of(h);
 	a->recovery = recovery_of(f, h);
 	/* The state of a value never changes. */
 	if ((a->recovery != THIN_RESUME && a->recovery != THIN_RESEND) ||
@@ -286,6 +308,14 @@ static int refuse_state(struct client *c, int err)
 					    "newer version of topicfs: reopen the file");
 }
 
+/* A new value starts empty, and its key need not have an old one. */
+uint32_t thin_state_reopen_flags(const struct client *c)
+{
+	const struct word state = c->thin->q.extra;
+
+	return state.len >= HEADER_LEN && state.text[1] == STATE_VALUE ? O_CREAT | O_TRUNC : 0;
+}
+
 int thin_state_check_open(struct client *c)
 {
 	const struct word state = c->thin->q.extra;
@@ -356,6 +386,8 @@ static int take_state(struct client *c, struct handle *h)
 		r = reader_take_state(c->fs, h, &state, c->q.pos);
 	else if (kind == STATE_APPENDER)
 		r = take_appender(h, &state);
+	else if (kind == STATE_VALUE)
+		key_writer_continue(h, cur_get_u8(&state));
 	return !r && (state.err || cur_left(&state)) ? -EBADMSG : r;
 }
 

@@ -397,13 +397,15 @@ static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi,
 		ask(req, f, &q, on_polled);
 }
 
-/* After EOPNOTSUPP, posix_fallocate() would write NUL bytes. */
+/* After EOPNOTSUPP, posix_fallocate() would write NUL bytes, which only a new value takes. */
 static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,
 			 struct fuse_file_info *fi)
 {
 	const struct tm_file *f = tm_file_of(req, fi);
 
-	if (f)
+	if (f && f->traits & THIN_REPLACES)
+		fuse_reply_err(req, EOPNOTSUPP);
+	else if (f)
 		tm_refuse(req, f->path, -EPERM,
 			  "fallocate is not supported: a log grows only by appending");
 }

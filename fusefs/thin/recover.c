@@ -264,7 +264,8 @@ static bool may_repeat(const struct tm_call *c)
 	const struct tm_file *f = c->channel->file;
 
 	if (f->recovery == THIN_RESEND || f->recovery == THIN_REJOIN ||
-	    (c->q.op == THIN_FLUSH && f->traits & THIN_APPENDS))
+	    (c->q.op == THIN_FLUSH && f->traits & THIN_APPENDS) ||
+	    (c->q.base.op == FILES_WRITE && f->traits & THIN_REPLACES))
 		return true;
 	return c->q.base.op != FILES_WRITE && !f->held.len && f->recovery != THIN_LOST;
 }
@@ -297,7 +298,7 @@ static void on_failure(struct tm_call *c, int err)
 		f->is_broken = true;
 	if (!c->is_in_doubt && (!is_write || err == -EINTR))
 		return;
-	f->is_broken |= f->held.len || !ends_record(f, c->q.base.data);
+	f->is_broken |= f->held.len || f->traits & THIN_REPLACES || !ends_record(f, c->q.base.data);
 	if (!c->is_in_doubt || !is_write || !f->may_be_split)
 		return;
 	f->doubtful_thread = c->q.caller.thread;

@@ -4,6 +4,8 @@
  */
 #include "fusefs/thin/thin_impl.h"
 
+#include "lib/record/key_path.h"
+
 #define GUARD_MS 60000
 
 static struct tm_remover *find(struct thin_mount *m, int32_t process)
@@ -23,7 +25,8 @@ void tm_removers_add(const struct tm_call *c, int err)
 	struct tm_remover *r = find(m, process);
 
 	/* A failed rmdir of a topic or a group may be repeated. */
-	if (!err || (is_top && c->q.base.op == FILES_RMDIR && err != -EPERM))
+	if (!err || key_path_is_value(c->path) ||
+	    (is_top && c->q.base.op == FILES_RMDIR && err != -EPERM))
 		return;
 	if (!r) {
 		r = &m->removers[m->remover_next++ % TM_REMOVER_CNT];
@@ -38,7 +41,8 @@ int tm_removers_check(const struct tm_call *c)
 	const enum files_op op = c->q.base.op;
 	const struct tm_remover *r;
 
-	if (c->q.op != THIN_BASIC || (op != FILES_RMDIR && op != FILES_UNLINK))
+	if (c->q.op != THIN_BASIC || (op != FILES_RMDIR && op != FILES_UNLINK) ||
+	    key_path_is_value(c->path))
 		return 0;
 	r = find(c->m, (int32_t)c->q.base.process);
 	if (!r || (r->loss_cnt == c->m->loss_cnt && !r->is_unseen))

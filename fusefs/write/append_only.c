@@ -122,6 +122,8 @@ bool append_only_stops_open(struct fs_req *req, const struct where *w, struct ha
 {
 	const bool overwrites = !h->can_read && !(flags & O_APPEND);
 
+	if (h->can_write && h->view.what == VIEW_VALUE)
+		return false;
 	if (!(flags & O_TRUNC) &&
 	    (!overwrites || !(shows_contents(w) || is_msg(w)) || may_omit_append(req)))
 		return false;
@@ -144,6 +146,11 @@ bool append_only_stops_truncate(struct fs_req *req, const struct where *w, struc
 	const bool is_log = node_appends(w->kind) || w->kind == NODE_PRODUCER;
 	const bool was_empty = h && h->rewrite == REWRITE_EMPTY;
 
+	if (w->kind == NODE_DATA && w->node->view.what == VIEW_VALUE) {
+		fs_refuse(req, -EPERM, w, NULL,
+			  "a value can only be replaced as a whole, or be removed");
+		return true;
+	}
 	/* A program that has rewritten a control file cuts off the rest of the old text. */
 	if (size && size != current_size && (is_log || !h)) {
 		fs_refuse(req, -EPERM, w, NULL, APPEND_ONLY_SIZE_TEXT, (long long)current_size);

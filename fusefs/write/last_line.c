@@ -15,7 +15,7 @@
 
 static bool takes_lines(const struct handle *h)
 {
-	return h->can_write && node_appends(h->kind) &&
+	return h->can_write && node_appends(h->kind) && h->view.what != VIEW_VALUE &&
 	       (h->kind != NODE_DATA ||
 		(h->view.format != VIEW_MSG && h->view.format != VIEW_BATCH));
 }
@@ -41,6 +41,10 @@ void last_line_write(struct fs_req *req, struct handle *h, const struct file_wri
 	bool is_same_line;
 	int32_t writer;
 
+	if (h->mode == READ_NEW_VALUE) {
+		m->is_unhandled = true;
+		m->is_flushed = false;
+	}
 	if (!takes_lines(h) || !wr->len)
 		return;
 	m->is_unhandled = h->ops->produces && has_line(h);

@@ -140,6 +140,9 @@ enum thin_trait {
 	THIN_FAILS_CLOSE = 1 << 9, /* it has continued after a rejected line */
 	/* A close does not wait for its records, because its writes do or its topic does not. */
 	THIN_SKIPS_CLOSE_SYNC = 1 << 10,
+	/* A key's new value. A write has no effect before a sync or a close, so it can be repeated
+	 * on a new connection. After a write that has failed, the file must not be stored. */
+	THIN_REPLACES = 1 << 11,
 };
 
 /* How an open file continues if its connection ends after this response. Any later response can

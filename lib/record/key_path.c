@@ -5,6 +5,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <string.h>
 
 static bool is_literal(const uint8_t *key, size_t len)
@@ -69,4 +70,13 @@ int key_path_get(const char *path, uint8_t ret_key[KEY_PATH_KEY_MAX], size_t *re
 		ret_key[(*ret_len)++] = byte;
 	}
 	return 0;
+}
+
+bool key_path_is_value(const char *path)
+{
+	const char *name = strrchr(path, '/');
+
+	return !fnmatch("topics/*/keys/*/*", path + strspn(path, "/"),
+			FNM_PATHNAME | FNM_LEADING_DIR) &&
+	       (!strcmp(name, "/value") || !strncmp(name, "/value.", strlen("/value.")));
 }

@@ -23,5 +23,7 @@ void key_path_put(struct buf *out, const void *key, size_t len);
 /* Decodes a path. Returns -EINPROGRESS if it needs another name, -EINVAL for a malformed escape,
  * and -ENAMETOOLONG beyond either limit. */
 MUST_CHECK int key_path_get(const char *path, uint8_t ret_key[KEY_PATH_KEY_MAX], size_t *ret_len);
+/* Whether a path from the root of the mount names a key's value, in any format. */
+bool key_path_is_value(const char *path);
 
 #endif

@@ -5,6 +5,7 @@
 #include "programs/cli/reach.h"
 
 #include "lib/base/limits.h"
+#include "lib/record/key_path.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -58,17 +59,19 @@ static bool do_cat(struct job *j)
 	return !len;
 }
 
-/* The input is one write, because a control file applies each write as a whole. */
+/* The input is one write, because a control file applies each write as a whole. A key's value is
+ * stored at its close, and can be as long as any record. */
 static bool do_write(struct job *j)
 {
-	if (buf_reserve(&j->data, ATOMIC_WRITE_MAX + 1))
+	const size_t max = key_path_is_value(j->path) ? MESSAGE_MAX_LIMIT : ATOMIC_WRITE_MAX;
+
+	if (buf_reserve(&j->data, max + 1))
 		return refuse(&j->refusal, ENOMEM, "out of memory");
-	j->data.len = fread(j->data.data, 1, ATOMIC_WRITE_MAX + 1, stdin);
+	j->data.len = fread(j->data.data, 1, max + 1, stdin);
 	if (ferror(stdin))
 		return refuse(&j->refusal, errno, "standard input: %s", strerror(errno));
-	if (j->data.len > ATOMIC_WRITE_MAX)
-		return refuse(&j->refusal, EMSGSIZE, "the input is limited to %u bytes",
-			      ATOMIC_WRITE_MAX);
+	if (j->data.len > max)
+		return refuse(&j->refusal, EMSGSIZE, "the input is limited to %zu bytes", max);
 	return mount_make(&j->mount, &j->data, &j->refusal, "%s", j->path);
 }
 

@@ -1,4 +1,5 @@
 #include "lib/base/sort.h"
+#include "lib/record/key_path.h"
 #include "programs/client/mount_impl.h"
 
 #include <errno.h>
@@ -258,6 +259,8 @@ bool mount_make(const struct mount *m, const struct buf *text, struct refusal *r
 	char name[FILES_PATH_LEN];
 
 	FORMAT_PATH(name, path);
+	if (key_path_is_value(name))
+		return put(m, name, O_CREAT | O_TRUNC, text, r);
 	return put(m, name, O_CREAT | (is_positional(name) ? 0 : O_APPEND), text, r);
 }
 

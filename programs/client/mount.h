@@ -102,7 +102,8 @@ bool mount_mkdir(const struct mount *m, struct refusal *r, const char *path, ...
 bool mount_rmdir(const struct mount *m, struct refusal *r, const char *path, ...) PRINTF_LIKE(3, 4);
 bool mount_unlink(const struct mount *m, struct refusal *r, const char *path, ...)
 	PRINTF_LIKE(3, 4);
-/* Like mount_write(), but creates the file if it does not exist. */
+/* Like mount_write(), but creates the file if it does not exist. It replaces a key's value, whose
+ * text may have any length. */
 bool mount_make(const struct mount *m, const struct buf *text, struct refusal *r, const char *path,
 		...) PRINTF_LIKE(4, 5);
 /* Appends the names in a directory, sorted, one per line. */

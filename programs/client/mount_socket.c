@@ -317,7 +317,9 @@ static int finish_long(struct mount_call *c, struct mount_file *f)
 	do
 		r = c->q.op == FILES_PUT ? write_all(c, f) : exchange(c, f, more);
 	while (!r && c->q.op == FILES_GET && c->value && !buf_err(c->out));
-	closed = exchange(c, f, (struct files_request){ .op = FILES_CLOSE });
+	/* The first failure has the reason. */
+	closed = exchange(r ? &(struct mount_call){ 0 } : c, f,
+			  (struct files_request){ .op = FILES_CLOSE });
 	if (r || c->q.op == FILES_GET)
 		return r;
 	return closed == -ENOTCONN ? -ECONNABORTED : closed;

@@ -16,6 +16,8 @@ bool call_consume(struct request *q, struct answer *a);
 
 /* key.c */
 bool call_key_value(struct request *q, struct answer *a);
+bool call_key_put(struct request *q, struct answer *a);
+bool call_key_delete(struct request *q, struct answer *a);
 bool call_key_consume(struct request *q, struct answer *a);
 bool call_key_publish(struct request *q, struct answer *a);
 

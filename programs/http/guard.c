@@ -273,8 +273,9 @@ bool guard_body(struct request *q, const char *method, const char *path)
 	if (length && strtoull(length, NULL, 10) > HTTP_BODY_MAX)
 		return refuse_http(&q->refusal, 413, "the request body exceeds %llu bytes",
 				   (unsigned long long)HTTP_BODY_MAX);
-	/* A producer's body is passed on as raw bytes, whatever its type. */
-	if (!strcmp(method, "PATCH") && strstr(path, "/producers/"))
+	/* A producer's body and a key's value are passed on as raw bytes, whatever their type. */
+	if ((!strcmp(method, "PATCH") && strstr(path, "/producers/")) ||
+	    (!strcmp(method, "PUT") && strstr(path, "/keys/") && !strncmp(path, "/api/", 5)))
 		return true;
 	/* Schema registry clients use the last two types. */
 	if (type && (is_type(type, "application/json") ||

@@ -16,6 +16,7 @@
 
 /* Leaves room for "topics/" and a file's name in a path. */
 #define DIR_LEN_MAX (FILES_PATH_LEN - 192)
+#define BYTES_TYPE "application/octet-stream"
 
 /* `out` is empty, and has room for the text and a NUL. Returns false if an escape is invalid. */
 static bool unescape(struct word text, struct buf *out)
@@ -75,22 +76,65 @@ static bool has_index(struct request *q)
 	return mount_permits(&q->http->mount, F_OK, &q->refusal, "topics/%s/keys", q->name);
 }
 
-static bool get_value(struct request *q, struct answer *a)
+/* Returns false. */
+static bool explain_absence(struct request *q)
+{
+	if (q->refusal.err == ENOENT && has_index(q))
+		refuse(&q->refusal, ENOENT, "the key has no value");
+	return false;
+}
+
+static bool get_message(struct request *q, struct answer *a)
 {
 	struct buf line = { 0 };
 	struct place place;
-	bool good = request_flag(q, "decode", &q->is_decoded) &&
-		    mount_read(&q->http->mount, &line, &q->refusal, "topics/%s/value.json%s",
+	bool good = mount_read(&q->http->mount, &line, &q->refusal, "topics/%s/value.json%s",
 			       request_dir(q), q->is_decoded ? "l" : "");
 
-	if (!good && q->refusal.err == ENOENT && has_index(q))
-		refuse(&q->refusal, ENOENT, "the key has no value");
 	if (good && (!line.len || !message_put_given((const char *)line.data, line.len - 1,
 						     q->is_decoded, &a->body, &place)))
 		good = refuse_http(&q->refusal, 500, "the mount returned a malformed record");
 	buf_put_u8(&a->body, '\n');
 	buf_fini(&line);
 	return good;
+}
+
+static bool get_value(struct request *q, struct answer *a)
+{
+	const char *accept = request_header(q, "Accept");
+
+	if (!request_flag(q, "decode", &q->is_decoded))
+		return false;
+	if (!accept || strcmp(accept, BYTES_TYPE) != 0)
+		return get_message(q, a) || explain_absence(q);
+	if (q->is_decoded)
+		return refuse_http(&q->refusal, 400, "decode cannot be combined with " BYTES_TYPE);
+	a->type = BYTES_TYPE;
+	return mount_read(&q->http->mount, &a->body, &q->refusal, "topics/%s/value.msg",
+			  request_dir(q)) ||
+	       explain_absence(q);
+}
+
+/* A file without a write stores nothing, so an empty value needs the newline that `value` drops. */
+static bool put_value(struct request *q, struct answer *a)
+{
+	const struct buf newline = { .data = (uint8_t *)"\n", .len = 1 };
+
+	a->status = 204;
+	if (mount_make(&q->http->mount, q->body.len ? &q->body : &newline, &q->refusal,
+		       "topics/%s/value%s", request_dir(q), q->body.len ? ".msg" : ""))
+		return true;
+	topic_classify_error(q);
+	return false;
+}
+
+static bool delete_value(struct request *q, struct answer *a)
+{
+	a->status = 204;
+	if (mount_unlink(&q->http->mount, &q->refusal, "topics/%s/value", request_dir(q)))
+		return true;
+	topic_classify_error(q);
+	return explain_absence(q);
 }
 
 /* Unconditional writes of different keys are combined, in a file that needs no index. */
@@ -102,6 +146,16 @@ static bool publish(struct request *q, struct answer *a)
 bool call_key_value(struct request *q, struct answer *a)
 {
 	return call_with_key(q, a, get_value);
+}
+
+bool call_key_put(struct request *q, struct answer *a)
+{
+	return call_with_key(q, a, put_value);
+}
+
+bool call_key_delete(struct request *q, struct answer *a)
+{
+	return call_with_key(q, a, delete_value);
 }
 
 bool call_key_consume(struct request *q, struct answer *a)

@@ -14,6 +14,8 @@ static const struct route routes[] = {
 	  "topic_instance",
 	  false, call_consume },
 	{ "GET", API "topics/*/keys/*/value", "decode", false, call_key_value },
+	{ "PUT", API "topics/*/keys/*/value", "", false, call_key_put },
+	{ "DELETE", API "topics/*/keys/*/value", "", false, call_key_delete },
 	{ "POST", API "topics/*/keys/*/messages", "encode expected_offset sync", false,
 	  call_key_publish },
 	{ "GET", API "topics/*/keys/*/messages",

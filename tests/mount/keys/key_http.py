@@ -78,6 +78,16 @@ def check_key(key):
     publish(key, "again", "?expected_offset=0")
 
 
+def check_value(key):
+    for value in b"", b"line\n", bytes(range(256)) * 5000:
+        assert_eq(204, web.ask("PUT", f"{key}/value", value, {"Content-Type": "image/png"}).status)
+        assert_eq(value, web.get(f"{key}/value", Accept="application/octet-stream").body)
+    refused(413, web.ask("PUT", f"{key}/value", b"x" * 2100000), "max.message.bytes")
+    assert_eq(204, web.ask("DELETE", f"{key}/value").status)
+    refused(404, web.ask("DELETE", f"{key}/value"), "no value")
+    assert_eq(4, len(web.get(f"{key}/messages").json["messages"]))
+
+
 def check_spellings():
     for key in b"", b"..", b"a/../b", b"%41", b'"+ ?\n', b"\0\xff", b"k" * 1024, "é".encode() * 200:
         path = url(key).replace("/t/", "/wide/")
@@ -99,6 +109,7 @@ def check_errors(key):
         for file in "value", "messages":
             refused(status, web.get(f"topics/{name}/keys/k/{file}"), regex)
         refused(status, web.post(f"topics/{name}/keys/k/messages", {"value": "x"}), regex)
+        refused(status, web.ask("PUT", f"topics/{name}/keys/k/value", b"x"), regex)
     with contextlib.closing(web.another("user")) as user:
         for mode, reads, writes in (0o755, 200, 403), (0o733, 403, 201), (0o700, 403, 403):
             os.chmod(node.path("topics/t"), mode)
@@ -107,6 +118,9 @@ def check_errors(key):
             for query in "?expected_offset=0", "":
                 answer = user.post(f"{key}-{mode}/messages{query}", {"value": "x"})
                 assert_eq(writes, answer.status, f"{mode:o} {query} {answer}")
+            for method, body in ("PUT", b"x"), ("DELETE", None):
+                answer = user.ask(method, f"{key}/value", body)
+                assert_eq(204 if writes == 201 else 403, answer.status, f"{mode:o} {answer}")
 
 
 os.chmod(CASE_DIR, 0o755)
@@ -114,12 +128,13 @@ with open("tokens", "w", encoding="utf-8") as tokens:
     tokens.write("root root\nuser nobody\n")
 with Cluster() as cluster:
     set_logins("open", cluster[1].mnt)
-    for line in (b"t key.index=true replication.factor=2", b"wide key.index=true num.partitions=5",
-                 b"plain"):
+    for line in (b"t key.index=true replication.factor=2 max.message.bytes=2000000",
+                 b"wide key.index=true num.partitions=5", b"plain"):
         cluster[1].append("cluster/control", b"create %s\n" % line)
     cluster.converge()
     for node in cluster:
         with Web("--tokens", "tokens", token="root", mount=node.mnt) as web:
             check_key(url(f"key-{node.number}"))
+            check_value(url(f"value-{node.number}"))
             check_spellings()
             check_errors(url(f"key-{node.number}"))

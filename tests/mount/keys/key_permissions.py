@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A user who may only write a topic cannot read a key, or look up its value.
+# A user who may only write a topic cannot read a key or look up its value, but can replace it.
 from t import *
 
 
@@ -11,12 +11,21 @@ def as_writer():
     assert_errno("EACCES", read, "t/keys/k/all")
     for key in "k", "none":
         assert_errno("EACCES", os.stat, topic(f"t/keys/{key}/value"))
+        assert_errno("EACCES", read, f"t/keys/{key}/value")
+        assert not os.access(topic(f"t/keys/{key}/value"), os.F_OK)
+    with open(topic("t/keys/own/value"), "w", encoding="utf-8") as f:
+        f.write("set")
+    os.unlink(topic("t/keys/own/value"))
 
 
 def as_reader():
     os.setuid(1234)
     assert_eq(b"more\n", read("t/keys/k/value"))
     assert_errno("EACCES", append, "t/keys/new/all@0", b"x\n")
+    assert_eq(["set", None], [r["value"] for r in records("t/keys/own/all.json")])
+    assert_errno("EACCES", os.unlink, topic("t/keys/k/value"))
+    for key in "k", "none":
+        assert_errno("EACCES", open, topic(f"t/keys/{key}/value"), "wb")
 
 
 if os.geteuid():

@@ -49,10 +49,37 @@ def check_idle_followers():
         assert_errno("ESTALE", os.read, behind, 99)
 
 
+def replace_values():
+    """Returns how many values it has written."""
+    cnt = 0
+    while not os.path.exists(CASE_DIR + "/stop"):
+        with open(topic("crashes/keys/k/value"), "wb", buffering=0) as f:
+            f.write(b"%d" % cnt)
+            f.write(b"." * 500)
+        cnt += 1
+    return cnt
+
+
+def check_crashed_writes():
+    """Each value is stored once and whole, wherever a crash interrupts it."""
+    def has_grown(size):
+        return lambda: os.path.getsize(topic("crashes/0")) > size
+
+    make_topic("crashes", 1, "key.index=true")
+    with Child(replace_values) as writer:
+        for _ in range(6):
+            wait_until(has_grown(os.path.getsize(topic("crashes/0")) + 2000))
+            crash()
+        run("touch", CASE_DIR + "/stop")
+        wanted = [b"%d" % n + b"." * 500 for n in range(writer.result())]
+    assert wanted == read("crashes/keys/k/all").splitlines()
+
+
 allow_log("killed by signal 9")
 with Broker("--set", "trash.retention.ms=0") as broker:
     check_changed_topic()
     check_idle_followers()
+    check_crashed_writes()
     make_topic("t", 1, "key.index=true")
     append("t/keys/v/all", b"old\n")
     watcher = Watcher(topic(KEY + "/all"))

@@ -15,7 +15,7 @@ def check_formats():
     assert_errno("EINVAL", append, "t/keys/g/all.batch", read("t/keys/f/all.batch"))
     assert_errno("EINVAL", append, "t/keys/f/all.json", b'{"key":"g","value":"x"}\n')
     assert_errors_line("keys/f/all.json: .*key is not this directory's")
-    for name in "f/value", "g/value", "f/all@latest", "f/other":
+    for name in "f/all@latest", "f/other":
         run(f"echo x > t/keys/{name}", status=1)
         assert_errors_line(f" EPERM .*keys/{name}: .*append to keys/KEY/all")
     assert_errno("EMSGSIZE", append, "t/keys/f/all", b"x" * 1000 + b"\n")
@@ -51,6 +51,21 @@ def check_conditions():
     assert_eq(b"a\nb\n" * 3 + b"\n\n", read("t/keys/c/all"))
 
 
+def check_dump():
+    """The keys decide, although the dump names the topic and its old partitions."""
+    make_topic("kv", 3, "key.index=true")
+    append("kv/all.json", b"".join(b'{"key":"k%d","value":"%d"}\n' % (n, n) for n in range(30)))
+    append("kv/2", b"no key\n")
+    dump = read("kv/all.json")
+    for cnt in 8, 2:
+        os.rmdir(topic("kv"))
+        make_topic("kv", cnt, "key.index=true")
+        append("kv/all.json", dump)
+        assert_eq(31, len(records("kv/all.json")))
+        for n in range(30):
+            assert_eq(b"%d\n" % n, read(f"kv/keys/k{n}/all"))
+
+
 def increment(cnt):
     while cnt:
         last = records("t/keys/n/value.json")[0]
@@ -64,6 +79,7 @@ with Broker():
     check_formats()
     check_escapes()
     check_conditions()
+    check_dump()
     append("t/keys/n/all@0", b"0\n")
     for child in [Child(increment, 20) for _ in range(4)]:
         child.result(40)

@@ -1,0 +1,523 @@
+/*
+ * keys/KEY/value, opened for writing. The open file is a private, initially empty regular file in
+ * memory. fsync() and the last close() append its whole contents as one record, so a reader never
+ * sees a part of a value. After any failure, the file stores nothing more.
+ *
+ * The kernel sends FLUSH for every descriptor, and nobody waits for RELEASE. A FLUSH stores the
+ * value if it is known to be the last one, so that close() can wait for the record and report a
+ * failure. Otherwise RELEASE stores it.
+ *
+ * The relay has a copy of the contents and of struct writer_state. A write names its position, so
+ * replaying one is harmless.
+ */
+#include "fusefs/keys/key_writer.h"
+
+#include "daemon/core/backend/backend_topics.h"
+#include "fusefs/file_memory.h"
+#include "fusefs/keys/key_files.h"
+#include "fusefs/restart/relay.h"
+#include "fusefs/write/closer.h"
+#include "lib/base/fund.h"
+#include "lib/base/log.h"
+
+#include <stdlib.h>
+
+/* The relay stores this struct. */
+struct writer_state {
+	uint64_t len;
+	uint64_t stored_by; /* the request that has appended the last record, or 0 */
+	uint64_t owner;	    /* the lock owner of the last write */
+	int32_t writer;	    /* the process of the last write; 0: hidden */
+	int32_t err;	    /* the failure after which nothing is stored */
+	bool is_dirty;	    /* the contents have changed since they were stored */
+	bool is_duplicated; /* a descriptor was closed, and the file stayed open */
+	bool has_writer_closed;
+	bool is_synchronous; /* O_SYNC or O_DSYNC */
+	bool is_unsaved;     /* the relay lacks some of the contents */
+};
+
+struct key_writer {
+	struct fs *fs;
+	struct writer_state s;
+	struct buf contents;
+	bool is_scattered; /* the contents are not just the writes since the last store, in order */
+	bool is_sealed;
+};
+
+static struct key_writer *writer_of(const struct handle *h)
+{
+	return h->priv;
+}
+
+static void save(struct fs *fs, const struct handle *h)
+{
+	struct key_writer *w = writer_of(h);
+
+	w->s.len = w->contents.len;
+	h->node->value.size = w->contents.len;
+	h->node->output_size = 0;
+	if (fs->relay)
+		relay_put_bytes(fs, h, &(struct iovec){ &w->s, sizeof(w->s) }, 1);
+}
+
+/* Fails the request and the file. */
+static void fail(struct fs_req *req, struct handle *h, int err, const char *text)
+{
+	writer_of(h)->s.err = err;
+	save(req->fs, h);
+	fs_refuse_handle(req, err, h, "%s", *text ? text : "the value was rejected");
+}
+
+/* Returns true if the file has failed before, and so does the request. */
+static bool repeats_failure(struct fs_req *req, struct handle *h)
+{
+	struct key_writer *w = writer_of(h);
+
+	if (h->marks.is_unhandled && !w->s.err)
+		w->s.err = -ECONNABORTED;
+	if (w->s.err)
+		fail(req, h, w->s.err,
+		     "an earlier call on this open file has failed, or its writer was killed: "
+		     "reopen the file, and write the whole value again");
+	return w->s.err;
+}
+
+void key_writer_discard(struct fs *fs, struct handle *h, const char *cause)
+{
+	struct key_writer *w = writer_of(h);
+	char text[200];
+
+	if (w->s.err)
+		return;
+	w->s.err = -ECONNABORTED;
+	save(fs, h);
+	if (!cause || !w->s.is_dirty)
+		return;
+	snprintf(text, sizeof(text), "the new value (%zu bytes) is discarded, because %s",
+		 w->contents.len, cause);
+	fs_note(fs, w->s.err, &(struct be_caller){ .uid = h->uid }, h, text);
+	if (fs->ends)
+		LOG_AT(LOG_WARN, h->topic->name, 0, "%s", text);
+}
+
+/* ---- Changing the contents ---- */
+
+static int check_len(struct fs *fs, const struct handle *h, uint64_t len, struct be_why *why)
+{
+	const size_t record_max = h->topic->max_message_bytes;
+	const size_t value_max = record_max - MIN(h->key->key.len, record_max);
+
+	if (handle_is_gone(h))
+		return why_fail(why, -ESTALE, "the topic was deleted");
+	if (writer_of(h)->is_sealed)
+		return why_fail(why, -ECONNABORTED,
+				"the connection to the broker was lost after the value was stored: "
+				"reopen the file");
+	if (len > MIN(value_max + (h->view.format == VIEW_LINES), (size_t)MESSAGE_MAX_LIMIT))
+		return why_fail(why, -EMSGSIZE,
+				"this key's value is limited to %zu bytes by max.message.bytes",
+				value_max);
+	if (len > writer_of(h)->contents.cap && file_memory_refuses(fs, h->uid, len <= KIB))
+		return why_fail(why, -ENOMEM, FILE_MEMORY_TEXT);
+	return 0;
+}
+
+/* Puts the data at pos, after zeros if the file is shorter. Returns false if it has failed the
+ * request. */
+static bool change(struct fs_req *req, struct handle *h, uint64_t pos, struct word data)
+{
+	struct key_writer *w = writer_of(h);
+	struct buf *b = &w->contents;
+	const size_t old_len = b->len;
+	const uint64_t end = pos + data.len;
+	struct be_why why = { 0 };
+	int r;
+
+	if (repeats_failure(req, h))
+		return false;
+	r = check_len(req->fs, h, end, &why);
+	if (!r && end > old_len && buf_reserve(b, end - old_len))
+		r = why_fail(&why, -ENOMEM, "out of memory for the value");
+	if (r) {
+		fail(req, h, r, why.text);
+		return false;
+	}
+	if (pos > old_len)
+		buf_put_zero(b, pos - old_len);
+	if (data.len)
+		memcpy(b->data + pos, data.text, data.len);
+	b->len = MAX(b->len, end);
+	pos = MIN(pos, old_len);
+	if (pos < end && relay_put_contents(req->fs, h, pos, b->data + pos, end - pos))
+		w->s.is_unsaved = true;
+	return true;
+}
+
+static void writer_write(struct fs *fs, struct fs_req *req, struct handle *h,
+			 const struct file_write *wr)
+{
+	struct key_writer *w = writer_of(h);
+	const bool continues = wr->off == w->contents.len;
+
+	fs->writes++;
+	h->marks.is_unhandled = false;
+	if (!change(req, h, wr->off, (struct word){ wr->data, wr->len }))
+		return;
+	w->is_scattered |= !continues;
+	w->s.is_dirty = true;
+	w->s.is_synchronous |= !!(wr->flags & O_DSYNC);
+	w->s.has_writer_closed = false;
+	w->s.owner = req->in.owner;
+	w->s.writer = handle_tgid(h, req->caller.pid);
+	save(fs, h);
+	fs_reply_value(req, wr->len);
+}
+
+bool key_writer_truncate(struct fs_req *req, struct handle *h, uint64_t len)
+{
+	struct key_writer *w = writer_of(h);
+
+	if (len == w->contents.len && !w->is_sealed)
+		return true;
+	if (!change(req, h, len, (struct word){ 0 }))
+		return false;
+	/* A copy of a file that has only holes makes no write. */
+	if (!w->s.owner)
+		w->s.writer = handle_tgid(h, req->caller.pid);
+	w->contents.len = len;
+	w->s.is_dirty = w->is_scattered = true;
+	save(req->fs, h);
+	return true;
+}
+
+static void writer_read(struct file_read *rd)
+{
+	const struct buf *b = &writer_of(rd->h)->contents;
+	const size_t len = rd->off < b->len ? MIN(b->len - (size_t)rd->off, rd->size) : 0;
+
+	if (rd->flags & READ_MAPPED || writer_of(rd->h)->is_sealed)
+		fs_refuse_handle(rd->req, -EPERM, rd->h,
+				 "open the value read-only to map it, or to read it after a "
+				 "failover");
+	else
+		fs_reply_buf(rd->req, len ? b->data + rd->off : NULL, len);
+}
+
+/* ---- Storing ---- */
+
+static struct record record_of(const struct key_dir *d, const void *value, uint32_t len)
+{
+	return (struct record){ .key = d->key.data,
+				.key_len = (uint32_t)d->key.len,
+				.value = value,
+				.value_len = len,
+				.timestamp_ms = RECORD_NO_TIMESTAMP,
+				.offset = -1 };
+}
+
+static struct record contents_as_record(const struct handle *h)
+{
+	struct word value = word_of_buf(&writer_of(h)->contents);
+
+	if (h->view.format == VIEW_LINES && value.len && value.text[value.len - 1] == '\n')
+		value.len--;
+	return record_of(h->key, value.text, (uint32_t)value.len);
+}
+
+/* Opens the partition, and checks whether it would accept the record now. */
+static int check_record(const struct fs *fs, struct be_partition *p, const struct record *rec,
+			struct be_why *why)
+{
+	/* The previous process has begun this append, so its checks have passed. */
+	if (fs->relay && fs->relay->again_cnt)
+		return part_open_to_append(p, why);
+	return batch_check_size(rec, p->topic->max_message_bytes, why)
+		       ?: batch_check_value(p->topic, rec, why)
+		       ?: part_open_to_append(p, why)
+		       ?: part_check(p, why);
+}
+
+static int check_contents(const struct fs *fs, const struct handle *h, struct be_why *why)
+{
+	const struct record rec = contents_as_record(h);
+
+	if (handle_is_gone(h))
+		return why_fail(why, -ESTALE, "the topic was deleted");
+	return key_check_open_file(h, why) ?: check_record(fs, h->part, &rec, why);
+}
+
+/* Whether the previous process has appended the record for the request that is being replayed. */
+static bool is_replay(const struct fs *fs, const struct handle *h)
+{
+	const uint64_t id = relay_unique(fs, NULL);
+
+	return id && id == writer_of(h)->s.stored_by;
+}
+
+static int store(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	const struct record rec = contents_as_record(h);
+	struct key_writer *w = writer_of(h);
+	struct part_appended done;
+	int r;
+
+	/* An append for a leader may have ended with that process, so a replay sends it again. */
+	if (!w->s.is_dirty && !(is_replay(fs, h) && h->part->replica))
+		return handle_is_gone(h) ? why_fail(why, -ESTALE, "the topic was deleted")
+					 : part_open_to_append(h->part, why);
+	r = check_contents(fs, h, why)
+		    ?: relay_append(fs, h->part, PART_RECORDS(&rec, 1), NULL, &done, why);
+	if (r)
+		return r;
+	w->s.is_dirty = false;
+	w->s.stored_by = relay_unique(fs, NULL);
+	w->is_scattered = true;
+	save(fs, h);
+	return 0;
+}
+
+/* The request is parked first, so that nothing is stored if it cannot wait. */
+static void store_and_wait(struct fs_req *req, struct handle *h, enum part_until until)
+{
+	struct fs *fs = req->fs;
+	struct parked *p = park(fs, req, PARK_SYNC, h);
+	struct be_why why = { 0 };
+	int r;
+
+	if (!p) {
+		key_writer_discard(fs, h, "too many requests are waiting");
+		return;
+	}
+	p->until = until;
+	p->pending = 1;
+	r = fund_fill() ?: store(fs, h, &why);
+	if (r) {
+		unpark(fs, p);
+		fail(req, h, r, why.text);
+		return;
+	}
+	r = part_wait(h->part, until, &p->done);
+	if (r != -EINPROGRESS)
+		fs_on_done(fs, &p->done, r, NULL);
+}
+
+static void writer_synced(struct handle *h, int err)
+{
+	if (!err)
+		return;
+	writer_of(h)->s.err = err;
+	save(writer_of(h)->fs, h);
+}
+
+static void writer_fsync(struct fs *fs, struct fs_req *req, struct handle *h)
+{
+	if (!repeats_failure(req, h))
+		store_and_wait(req, h, PART_STABLE);
+}
+
+/* ---- Closing ---- */
+
+/*
+ * A shell opens the file, and closes it after its commands have. If /proc does not show the
+ * descriptors, the writer's close still is the last one unless some descriptor was closed before,
+ * because a redirection closes the original of its duplicate before the first write.
+ */
+static bool is_last_close(const struct writer_state *s, struct closer c, bool has_owner)
+{
+	if (c.how == SESSION_CLOSE_LAST)
+		return c.is_opener && s->has_writer_closed;
+	return c.how != SESSION_CLOSE_DUPLICATE && has_owner && !s->is_duplicated;
+}
+
+static struct closer find_closer(struct fs_req *req, const struct handle *h, bool has_owner)
+{
+	const struct where w = {
+		.kind = h->kind, .topic = h->topic, .key = h->key, .node = h->node
+	};
+	const struct writer_state *s = &writer_of(h)->s;
+
+	/* Without the inode, only an exit is recognized, which saves reading all descriptors. */
+	return closer_of(req, h, s->writer, has_owner, s->is_dirty ? node_ino(&w) : 0);
+}
+
+static void writer_flush(struct fs *fs, struct fs_req *req, struct handle *h)
+{
+	struct writer_state *s = &writer_of(h)->s;
+	const bool has_owner = s->owner && s->owner == req->in.owner;
+	const struct closer c = find_closer(req, h, has_owner);
+	const bool is_concerned = c.is_writer || c.is_opener;
+	struct be_why why = { 0 };
+	int r = 0;
+
+	if (c.how == SESSION_CLOSE_KILLED)
+		key_writer_discard(fs, h, "its writer was killed or has failed");
+	else if (fs->ends)
+		key_writer_discard(fs, h, "the broker is shutting down");
+	if (c.how == SESSION_CLOSE_KILLED) {
+		fs_reply_err(req, 0);
+		return;
+	}
+	if (is_concerned && repeats_failure(req, h))
+		return;
+	s->has_writer_closed |= c.is_writer && c.how == SESSION_CLOSE_LAST;
+	if (is_replay(fs, h) || (s->is_dirty && is_last_close(s, c, has_owner))) {
+		store_and_wait(req, h, s->is_synchronous ? PART_STABLE : PART_COMMITTED);
+		return;
+	}
+	s->is_duplicated = true;
+	h->marks.is_flushed = true;
+	save(fs, h);
+	/* RELEASE cannot report a failure, so this is the last chance. More bytes may follow. */
+	if (s->is_dirty && is_concerned && c.how != SESSION_CLOSE_DUPLICATE)
+		r = check_contents(fs, h, &why);
+	if (r)
+		fs_refuse_handle(req, r, h, "%s", why.text);
+	else
+		fs_reply_err(req, 0);
+}
+
+static int writer_drain(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	const struct writer_state *s = &writer_of(h)->s;
+
+	if (h->marks.is_unhandled)
+		key_writer_discard(fs, h, "a write has failed");
+	/* After an unmount, the kernel drops the RELEASE of a file that has been closed. */
+	else if (fs->ends && !(fs->is_unmounted && h->marks.is_flushed))
+		key_writer_discard(fs, h, "the broker is shutting down");
+	return s->is_dirty && !s->err ? store(fs, h, why) : 0;
+}
+
+static void writer_release(struct fs *fs, struct handle *h)
+{
+	if (h->priv)
+		buf_fini(&writer_of(h)->contents);
+	free(h->priv);
+}
+
+/* ---- Opening ---- */
+
+int key_writer_check_open(const struct fs *fs, const struct where *w, int flags,
+			  const char **ret_why)
+{
+	if (view_is_json(w->node->view.format))
+		*ret_why = "write the value to value or value.msg, or append a whole record to "
+			   "keys/KEY/all.json";
+	else if (flags & O_APPEND || (!(flags & O_TRUNC) && w->node->value.size))
+		*ret_why = "a value can only be replaced as a whole: use > or O_TRUNC, or append "
+			   "to keys/KEY/all";
+	/* After a downgrade, release 0.4.0 would store each write to the open file as a record. */
+	else if (!be_requires_append(fs->host))
+		*ret_why = "a value is writable once the upgrade is finalized; until then, append "
+			   "to keys/KEY/all";
+	else
+		return 0;
+	return -EPERM;
+}
+
+static int writer_new(struct fs *fs, struct handle *h)
+{
+	h->priv = calloc(1, sizeof(struct key_writer));
+	if (!h->priv)
+		return -ENOMEM;
+	writer_of(h)->fs = fs;
+	h->mode = READ_NEW_VALUE;
+	h->part = key_dir_part(h->key, h->topic);
+	return 0;
+}
+
+static int writer_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
+		       struct be_why *why)
+{
+	h->opener = handle_tgid(h, c->pid);
+	/* Any other error of the log is reported when the value is stored. */
+	return writer_new(fs, h) ?: (part_open(h->part, why) == -EAGAIN ? -EAGAIN : 0);
+}
+
+static int writer_restore(struct fs *fs, struct handle *h, const struct saved_file *saved)
+{
+	struct key_writer *w;
+
+	if (saved->bytes.len != sizeof(w->s))
+		return -ENODATA;
+	if (writer_new(fs, h))
+		return -ENOMEM;
+	w = writer_of(h);
+	memcpy(&w->s, saved->bytes.data, sizeof(w->s));
+	h->node->value.size = w->s.len;
+	return w->s.is_unsaved ? -ENODATA
+			       : relay_get_contents(fs->relay, h, w->s.len, &w->contents);
+}
+
+static size_t writer_bytes(const struct handle *h)
+{
+	/* The relay has a copy. */
+	return writer_of(h)->contents.cap + writer_of(h)->contents.len;
+}
+
+const struct file_ops key_writer_ops = {
+	.open = writer_open,
+	.flush = writer_flush,
+	.drain = writer_drain,
+	.release = writer_release,
+	.bytes = writer_bytes,
+	.read = writer_read,
+	.write = writer_write,
+	.fsync = writer_fsync,
+	.synced = writer_synced,
+	.save = save,
+	.restore = writer_restore,
+};
+
+/* ---- Thin mounts ---- */
+
+struct key_writer_progress key_writer_progress(const struct handle *h)
+{
+	const struct key_writer *w = writer_of(h);
+	const bool is_lost =
+		w->s.err || h->marks.is_unhandled || (w->s.is_dirty && w->is_scattered);
+
+	return (struct key_writer_progress){ .held_len = w->s.is_dirty && !is_lost ? w->s.len : 0,
+					     .is_lost = is_lost,
+					     .is_sealed = w->is_sealed || w->is_scattered };
+}
+
+void key_writer_continue(struct handle *h, bool is_sealed)
+{
+	writer_of(h)->is_sealed = is_sealed;
+	/* The last broker may have seen a close. */
+	writer_of(h)->s.is_duplicated = true;
+}
+
+/* ---- Removing ---- */
+
+void key_value_unlink(struct fs_req *req, const struct where *dir, const char *name)
+{
+	const struct record tombstone = record_of(dir->key, NULL, RECORD_NULL);
+	struct be_partition *part = key_dir_part(dir->key, dir->topic);
+	/* A tombstone needs what an append to `all` needs. */
+	const struct where all = { .kind = NODE_DATA,
+				   .topic = dir->topic,
+				   .key = dir->key,
+				   .node = &(struct node){ .view.what = VIEW_KEY } };
+	struct fs *fs = req->fs;
+	struct be_why why = { 0 };
+	struct part_appended done;
+	const char *text = "the topic was deleted";
+	struct parked *p;
+	int r = where_is_gone(dir) ? -ENOENT : open_check(fs, &all, O_WRONLY | O_APPEND, &text);
+
+	if (r) {
+		fs_refuse(req, r, dir, name, "%s", text);
+		return;
+	}
+	p = park(fs, req, PARK_CHANGE, NULL);
+	if (!p)
+		return;
+	snprintf(p->name, sizeof(p->name), "%s", name);
+	r = fund_fill() ?: check_record(fs, part, &tombstone, &why)
+		    ?: relay_append(fs, part, PART_RECORDS(&tombstone, 1), NULL, &done, &why)
+		    ?: part_wait(part, PART_COMMITTED, &p->done);
+	if (r != -EINPROGRESS)
+		fs_on_done(fs, &p->done, r, &why);
+}

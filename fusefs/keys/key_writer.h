@@ -1,0 +1,39 @@
+/*
+ * Replacing and removing keys/KEY/value. See docs/internals/decisions/key-files.md.
+ */
+#ifndef TOPICFS_FUSEFS_KEY_WRITER_H
+#define TOPICFS_FUSEFS_KEY_WRITER_H
+
+#include "fusefs/file_ops.h"
+
+extern const struct file_ops key_writer_ops;
+
+static inline bool is_key_writer(const struct handle *h)
+{
+	return h->ops == &key_writer_ops;
+}
+
+/* Rejects the flags with which a program would expect the old value to stay. */
+MUST_CHECK int key_writer_check_open(const struct fs *fs, const struct where *w, int flags,
+				     const char **ret_why);
+/* Handles ftruncate(). Returns false if it has rejected the request. */
+MUST_CHECK bool key_writer_truncate(struct fs_req *req, struct handle *h, uint64_t len);
+/* Makes sure that the file stores nothing more, and gives the cause in `errors`. The cause is NULL
+ * if the client still has the bytes. */
+void key_writer_discard(struct fs *fs, struct handle *h, const char *cause);
+
+/* What a thin mount needs to continue the file on another connection (socket/thin_state.c). */
+struct key_writer_progress {
+	size_t held_len; /* the bytes that it must write again */
+	bool is_lost;	 /* it cannot */
+	bool is_sealed;	 /* the file has bytes that it no longer holds, but none is unstored */
+};
+
+struct key_writer_progress key_writer_progress(const struct handle *h);
+/* Call after such a file was reopened. A sealed one can be synced and closed, but not changed. */
+void key_writer_continue(struct handle *h, bool is_sealed);
+
+/* Handles the UNLINK of a value in this directory, by appending a tombstone. */
+void key_value_unlink(struct fs_req *req, const struct where *dir, const char *name);
+
+#endif
