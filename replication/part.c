@@ -1,4 +1,5 @@
 /* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
+#include "replication/part_expiry.h"
 #include "replication/part_receipts.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
@@ -173,8 +174,11 @@ static int attach_log(struct be_partition *p, struct plog *log, int err, struct 
 		else if (!all->self)
 			part_tier_take_over(p);
 		err = err ?: all->events.on_open(all->events.ctx, p);
-		if (!err)
+		if (!err) {
+			part_expiry_wake(p);
 			return 0;
+		}
+		part_expiry_free(p);
 		part_flush_free(p);
 		p->is_open = false;
 		p->log = NULL;
@@ -521,6 +525,7 @@ void part_on_config(struct be_partition *p)
 		plog_keys_wake(p->log);
 	}
 	part_flush_on_config(p);
+	part_expiry_wake(p);
 }
 
 void part_fini(struct be_partition *p)
@@ -537,6 +542,7 @@ void part_fini(struct be_partition *p)
 	part_once_forget(p);
 	part_tier_free(p);
 	part_flush_free(p);
+	part_expiry_free(p);
 	receipts_free(p);
 }
 
@@ -545,6 +551,7 @@ void part_leave_log(struct be_partition *p)
 	struct opening *o = p->opening;
 
 	part_resume_failed(p);
+	part_expiry_free(p);
 	part_flush_free(p);
 	p->must_resume = false;
 	p->log = NULL;

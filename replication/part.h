@@ -86,6 +86,7 @@ struct be_topic {
 	int64_t ts_before_max_ms, ts_after_max_ms; /* message.timestamp.*.max.ms */
 	int64_t retention_ms;	 /* over both tiers; -1 if records do not expire */
 	int64_t retention_bytes; /* likewise */
+	int64_t key_ttl_ms;	 /* key.ttl.ms; 0 while no key expires */
 	/* flush.messages, and flush.ms if it shortens the background sync. 0: not in effect. */
 	int64_t flush_messages, flush_ms;
 	bool syncs;	 /* the setting `sync`: only synced records are committed */
@@ -189,6 +190,8 @@ struct be_partition {
 	struct part_receipts *receipts;
 	/* NULL unless a key is being watched (part_keys.h). */
 	struct key_watches *key_watches;
+	/* Owned; NULL unless the log is open and its keys expire (part_expiry.h). */
+	struct part_expiry *expiry;
 
 	/* For the mount: parked reads and poll handles that wait for new records, and the group
 	 * streams that are assigned this partition. */

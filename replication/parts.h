@@ -118,6 +118,11 @@ struct parts {
 	struct timers *timers; /* borrowed; for flush settings and cursors with `wake` */
 	/* For part_key_watch.c. */
 	struct list key_watches;
+	/* For part_expiry.c: the records that were scanned in this millisecond. */
+	struct {
+		int64_t ms;
+		uint32_t work;
+	} expiry;
 	/* For part_tier.c. */
 	struct bucket *bucket;	  /* borrowed; NULL if none is configured */
 	struct tier_cache *cache; /* owned; NULL until a partition has an extent */

@@ -20,6 +20,7 @@
 #include "lib/base/clock.h"
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
+#include "replication/part_expiry.h"
 #include "replication/part_keys.h"
 #include "store/log/key_index.h"
 
@@ -271,6 +272,8 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 		tiering_on_risen(b->host.tiering, p);
 	if (p->topic->queues)
 		queues_on_risen(p);
+	if (p->topic->key_ttl_ms)
+		part_expiry_wake(p);
 	key_guard_on_index(b, p->log);
 	part_keys_on_change(p);
 	kafka_on_change(p);

@@ -159,6 +159,14 @@ static void set_flush(const struct broker *b, struct be_topic *t, const struct t
 		t->acks = t->flush_messages == 1 ? BE_ACKS_ALL : MAX(t->acks, BE_ACKS_1);
 }
 
+static void set_keys(struct be_topic *t, const struct topic_config *c)
+{
+	t->has_key_index = t->log_config->key_index = c->key_index;
+	t->has_stray_key &= c->key_index;
+	t->key_ttl_ms = MAX(c->key_ttl_ms, 0);
+	t->wants_keys = is_compacted(c) && !t->internal;
+}
+
 /* Takes over what the metadata say of the topic now. */
 void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct metadata_topic *mt)
 {
@@ -197,7 +205,6 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->schema = c.schema ? fund_strndup(c.schema, TOPIC_NAME_MAX) : NULL;
 	t->needs_producer_start = c.resumable_start == RESUMABLE_MANUAL ||
 				  (c.resumable_start == RESUMABLE_AUTO && mt->mirror);
-	t->wants_keys = is_compacted(&c) && !t->internal;
 	log_config(&c, t->internal, t->log_config);
 	if (!t->internal && !c.set[TOPIC_RETENTION_MS]) {
 		t->log_config->retained_from = coordinator_retained_from;
@@ -209,8 +216,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	if (mt->trash.life)
 		t->log_config->kept_until_ms =
 			clock_add(MAX(mt->trash.changed_ms, 0), RESTORE_GRACE_MS);
-	t->has_key_index = t->log_config->key_index = c.key_index;
-	t->has_stray_key &= c.key_index;
+	set_keys(t, &c);
 	t->log_config->partition_cnt = t->part_cnt;
 	t->log_config->is_users = !t->internal;
 	t->log_config->is_in_cluster = b->host.cluster;
@@ -222,6 +228,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	if (b->host.parts->is_rejoining || t->entry) {
 		t->log_config->retention_ms = t->log_config->retention_bytes = -1;
 		t->log_config->compact = t->log_config->packs = false;
+		t->key_ttl_ms = 0;
 	}
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		part_on_config(t->parts[i]);

@@ -45,6 +45,9 @@ static void turn_off(struct broker *b, const struct metadata_topic *mt)
 	struct be_why why;
 	int r;
 
+	if (mt->own.set[TOPIC_KEY_TTL_MS])
+		cmd.changes[cmd.change_cnt++] =
+			(struct setting_change){ .setting = TOPIC_KEY_TTL_MS, .reset = true };
 	memcpy(cmd.topic_id, mt->id, sizeof(cmd.topic_id));
 	r = broker_propose(b, &cmd, NULL, &why);
 	if (r && r != -EINPROGRESS)

@@ -32,6 +32,7 @@ static const uint8_t following[TOPIC_SETTING_CNT] = {
 	[TOPIC_SEGMENT_MS] = IF_SET,
 	[TOPIC_COMPRESSION_TYPE] = IF_SET,
 	[TOPIC_KEY_INDEX] = IF_SET,
+	[TOPIC_KEY_TTL_MS] = ALWAYS,
 	[TOPIC_REMOTE_STORAGE] = IF_STORE,
 	[TOPIC_LOCAL_RETENTION_MS] = IF_STORE,
 	[TOPIC_LOCAL_RETENTION_BYTES] = IF_STORE,
@@ -116,7 +117,7 @@ static bool is_followed(const struct link *l, int i, const struct mirror_row *ro
 
 	if (i < 0 || following[i] == IGNORED || (following[i] == IF_STORE && !l->all->host->bucket))
 		return false;
-	if (i == TOPIC_KEY_INDEX &&
+	if ((i == TOPIC_KEY_INDEX || i == TOPIC_KEY_TTL_MS) &&
 	    metadata_version(host_metadata(l->all->host)) < topic_settings[i].since)
 		return false;
 	/* Turning it off could delete the only copy of old records. */
@@ -198,6 +199,14 @@ static bool may_index(const struct metadata_topic *t)
 		      t->partition_cnt == 1);
 }
 
+static bool will_index(const struct metadata_topic *t, const struct metadata_cmd *cmd)
+{
+	for (unsigned i = 0; i < cmd->change_cnt; i++)
+		if (cmd->changes[i].setting == TOPIC_KEY_INDEX)
+			return !cmd->changes[i].reset && cmd->changes[i].num;
+	return t && t->own.key_index;
+}
+
 /* After a migration from Kafka, an inherited limit spares the jobs of this cluster's queues. */
 static bool is_default_age(const struct link *l, const struct setting_change *c)
 {
@@ -257,7 +266,8 @@ int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, 
 				topic_settings[i].name, why);
 		if (i == TOPIC_KEY_INDEX && change.num && !may_index(t))
 			continue;
-		if (inherits_age && is_default_age(l, &change))
+		if ((inherits_age && is_default_age(l, &change)) ||
+		    (i == TOPIC_KEY_TTL_MS && (change.num < 0 || !will_index(t, cmd))))
 			change = (struct setting_change){ .setting = i, .reset = true };
 		if (!err && !is_in_effect(t, &change))
 			cmd->changes[cmd->change_cnt++] = change;

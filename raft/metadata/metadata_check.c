@@ -136,6 +136,7 @@ static int check_key_index(const struct metadata_topic *t, const struct metadata
 {
 	bool was_indexed = t && t->own.key_index, is_indexed = was_indexed;
 	bool has_hot_keys = t && t->own.hot_keys;
+	bool has_ttl = t && t->own.set[TOPIC_KEY_TTL_MS] && t->own.key_ttl_ms > 0;
 
 	for (const struct setting_change *c = cmd->changes; c < cmd->changes + cmd->change_cnt;
 	     c++) {
@@ -143,7 +144,11 @@ static int check_key_index(const struct metadata_topic *t, const struct metadata
 			is_indexed = !c->reset && c->num;
 		if (c->setting == TOPIC_HOT_KEYS)
 			has_hot_keys = !c->reset && c->text_len;
+		if (c->setting == TOPIC_KEY_TTL_MS)
+			has_ttl = !c->reset && c->num > 0;
 	}
+	if (has_ttl && !is_indexed)
+		return sentence_refuse(ret_message, "key.ttl.ms needs key.index=true");
 	if (is_indexed && has_hot_keys)
 		return sentence_refuse(ret_message, "key.index cannot be combined with hot.keys, "
 						    "which spreads a key over all partitions");

@@ -201,7 +201,11 @@
 	  AS_CHOICE(RESUMABLE_AUTO, "auto", "zero", "manual"), .is_not_kafkas = true, \
 	  .page = "mirrors.md#resumable-producers", \
 	  .help = "Whether a new resumable producer starts at size zero or needs the command" \
-		  " start; auto means manual if the topic was a mirror")
+		  " start; auto means manual if the topic was a mirror") \
+	X(TOPIC_KEY_TTL_MS, key_ttl_ms, "key.ttl.ms", 12, AS_NUM(MS, -1, INT64_MAX, -1), \
+	  .is_nonzero = true, .is_not_kafkas = true, .page = "../guides/retention.md#expire-keys", \
+	  .help = "Append a tombstone for a key that has had no record for this long; -1 means" \
+		  " never, and any other value needs key.index")
 
 #define GROUP_SETTINGS(X, T) \
 	X(GROUP_ASSIGNMENT_STRATEGY, strategy, "assignment.strategy", 1, \

@@ -6,7 +6,7 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 	schema_text.c segment_head.c sequences.c stream.c texts.c tier.c \
 	quotas.c topic_config.c transaction_record.c unpack.c users.c view.c wire.c \
 	wire_compressed.c mirror_core.c mirror_source.c policy.c health.c report.c key_file.c \
-	websocket.c event_id.c fs_wire.c spool.c)
+	websocket.c event_id.c fs_wire.c spool.c key_times.c)
 # Individual decoders, listed here because building their whole folders with clang is slow.
 fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c daemon/core/backend/view.c \
 	programs/http/message.c programs/http/filter/filter_match.c \
@@ -17,6 +17,6 @@ fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c daemon/core/backend/vie
 	replication/part_key_log.c replication/part_payload.c daemon/cluster/wire_compressed.c \
 	fusefs/fs_wire.c fusefs/forward/guest_scope.c daemon/core/health_list.c \
 	daemon/coordinators/transactions/transactions_sequence.c \
-	daemon/coordinators/transactions/transactions_stage_record.c
+	daemon/coordinators/transactions/transactions_stage_record.c replication/key_times.c
 fuzz_USES := programs/mirror/source programs/bucket/aws programs/kafka raft/metadata lib/schema \
 	daemon/coordinators/core store

@@ -57,8 +57,9 @@ with Broker(), Kafka() as kafka:
               (settings["max.message.bytes"].value, settings["retention.ms"].value))
     # Settings that Kafka lacks are read-only, so tools omit them when they copy a topic to Kafka.
     # In the other direction, deleting a setting that topicfs lacks succeeds.
-    assert_eq(["acks", "hot.keys", "key.index", "num.partitions", "remote.upload.interval.ms",
-               "replication.factor", "resumable.start", "schema", "storage.format", "sync"],
+    assert_eq(["acks", "hot.keys", "key.index", "key.ttl.ms", "num.partitions",
+               "remote.upload.interval.ms", "replication.factor", "resumable.start", "schema",
+               "storage.format", "sync"],
               sorted(name for name, s in settings.items() if s.is_read_only))
     resource = admin.ConfigResource("topic", "t", incremental_configs=[
         admin.ConfigEntry("remote.storage.enable", None,

@@ -24,6 +24,20 @@ with Site("a") as a, Site("b", 3) as b:
     produce("late", 0, "zstd")
     wait_until(lambda: os.path.exists(b.any.path("topics/late/keys/anna/value")))
 
+    # A mirror follows key.ttl.ms, but appends no tombstone before it is promoted.
+    a.create("ttl", 1, "key.index=true", "key.ttl.ms=3600000")
+    a.any.append("topics/ttl/keys/k/all", b"v\n")
+    link = b.link(a, "topics=ttl", "topic.key.ttl.ms=1", name="ttl")
+    link.wait_copied(a, "ttl")
+    b.create("own", 1, "key.index=true", "key.ttl.ms=1500")
+    b.any.append("topics/own/keys/k/all", b"v\n")
+    wait_until(lambda: b.ends("own") == [2])
+    assert_eq([1], b.ends("ttl"))
+    link.do("promote ttl")
+    wait_until(lambda: b.ends("ttl") == [2])
+    a.any.append("topics/late/config", b"key.ttl.ms=3600000\n")
+    wait_until(lambda: b"key.ttl.ms=3600000" in b.any.read("topics/late/config"))
+
     names = "none", "zstd", "grown"
     for name in names:
         a.create(name, 2)
