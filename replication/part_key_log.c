@@ -12,6 +12,8 @@
 
 /* The records in one response. The requester searches it from the start for each of them. */
 #define RECORDS_MAX 256U
+/* The bytes after which a page of a listing ends. The requester keeps one for each partition. */
+#define PAGE_BYTES_MAX (128U * KIB)
 /* The work for one response, as plog_work() counts it: a few milliseconds. */
 #define WORK_MAX 100000U
 
@@ -82,6 +84,27 @@ int key_log_back(struct be_partition *p, const struct part_view *v, struct recor
 	return 0;
 }
 
+int key_log_list(struct be_partition *p, const struct part_view *v, const struct key_listing *l,
+		 struct key_item *ret)
+{
+	if (v->start < p->log->start_offset)
+		return -EOPNOTSUPP;
+	return plog_key_list(p->log, l, v->start, v->end, ret);
+}
+
+int key_log_scan(struct be_partition *p, const struct part_view *v, struct record_key prefix,
+		 int64_t offset, const struct batch **ret, int64_t *ret_end)
+{
+	*ret_end = offset;
+	if (offset < v->start)
+		return -ESTALE;
+	if (offset >= v->end)
+		return -ENODATA;
+	if (offset < p->log->start_offset)
+		return -EOPNOTSUPP;
+	return plog_key_scan(p->log, prefix, ret_end, v->end, ret);
+}
+
 /* ---- Responses ---- */
 
 static void put_record(struct buf *out, const struct batch *b)
@@ -106,31 +129,100 @@ static bool has_valid_headers(const struct record *rec)
 	return true;
 }
 
+static bool get_record(struct cursor *c, struct key_record *ret)
+{
+	struct batch_head h = { .producer_id = -1, .base_sequence = -1, .producer_epoch = -1 };
+	const int64_t offset = (int64_t)cur_get_le64(c);
+
+	h.leader_epoch = (int32_t)cur_get_le32(c);
+	h.source_epoch = (int32_t)cur_get_le32(c);
+	h.attr = cur_get_le16(c) & (BATCH_LOG_APPEND_TIME | BATCH_MIRRORED);
+	if (!part_get_record(c, &ret->rec) || offset == INT64_MAX)
+		return false;
+	h.cnt = 1;
+	h.base_offset = ret->rec.offset = offset;
+	h.base_ts_ms = h.max_ts_ms = ret->rec.timestamp_ms;
+	h.plain_len = (ret->rec.value_len == RECORD_NULL ? 0 : ret->rec.value_len) + 1;
+	ret->value_pos[0] = 0;
+	ret->value_pos[1] = h.plain_len;
+	ret->batch = (struct batch){ .head = h, .recs = &ret->rec, .value_pos = ret->value_pos };
+	return true;
+}
+
 int key_record_find(const struct buf *response, int64_t offset, struct key_record *ret)
 {
-	struct batch_head h = {
-		.cnt = 1, .producer_id = -1, .base_sequence = -1, .producer_epoch = -1
-	};
 	struct cursor c;
 
 	cur_init(&c, response->data, response->len);
 	do {
 		if (!cur_left(&c))
 			return -ENODATA;
-		h.base_offset = (int64_t)cur_get_le64(&c);
-		h.leader_epoch = (int32_t)cur_get_le32(&c);
-		h.source_epoch = (int32_t)cur_get_le32(&c);
-		h.attr = cur_get_le16(&c) & (BATCH_LOG_APPEND_TIME | BATCH_MIRRORED);
-		if (!part_get_record(&c, &ret->rec) || h.base_offset == INT64_MAX)
+		if (!get_record(&c, ret))
 			return -EBADMSG;
-	} while (h.base_offset < offset);
-	ret->rec.offset = h.base_offset;
-	h.base_ts_ms = h.max_ts_ms = ret->rec.timestamp_ms;
-	h.plain_len = (ret->rec.value_len == RECORD_NULL ? 0 : ret->rec.value_len) + 1;
-	ret->value_pos[0] = 0;
-	ret->value_pos[1] = h.plain_len;
-	ret->batch = (struct batch){ .head = h, .recs = &ret->rec, .value_pos = ret->value_pos };
+	} while (ret->rec.offset < offset);
 	return has_valid_headers(&ret->rec) ? 0 : -EBADMSG;
+}
+
+enum item_kind { ITEM_NO_VALUE, ITEM_OFFSET, ITEM_RECORD };
+
+static void put_item(struct buf *out, const struct key_item *item)
+{
+	buf_put_word16(out, (struct word){ item->name.data, item->name.len });
+	buf_put_u8(out, !item->has_value ? ITEM_NO_VALUE : item->batch ? ITEM_RECORD : ITEM_OFFSET);
+	if (item->has_value && item->batch)
+		put_record(out, item->batch);
+	else if (item->has_value)
+		buf_put_le64(out, (uint64_t)item->offset);
+}
+
+int key_item_decode(struct cursor *c, struct key_record *room, struct key_item *ret)
+{
+	uint8_t kind;
+
+	*ret = (struct key_item){ .name.len = cur_get_le16(c) };
+	ret->name.data = cur_get(c, ret->name.len);
+	kind = cur_get_u8(c);
+	ret->has_value = kind != ITEM_NO_VALUE;
+	if (kind == ITEM_OFFSET)
+		ret->offset = (int64_t)cur_get_le64(c);
+	if (kind == ITEM_RECORD) {
+		if (!get_record(c, room) || !has_valid_headers(&room->rec) ||
+		    room->rec.key_len == RECORD_NULL)
+			return -EBADMSG;
+		ret->offset = room->rec.offset;
+		ret->batch = &room->batch;
+	}
+	return c->err || kind > ITEM_RECORD || ret->name.len > KEY_NAME_MAX ? -EBADMSG : 0;
+}
+
+static int put_items(struct be_partition *p, const struct part_view *v, const struct look *l,
+		     struct buf *out, int64_t ret[3])
+{
+	const uint64_t work_max = plog_work(p->log) + 4 * (uint64_t)WORK_MAX;
+	struct key_listing at = { .prefix = { l->key.data, MIN((size_t)l->v[1], l->key.len) },
+				  .after = l->key,
+				  .has_after = l->v[2] & LOOK_LIST_AFTER,
+				  .wants_records = l->v[2] & LOOK_LIST_RECORDS,
+				  .end = l->v[0] };
+
+	ret[0] = ret[1] = ret[2] = 0;
+	do {
+		struct key_item item;
+		const int r = key_log_list(p, v, &at, &item);
+
+		ret[0] = r == -ENODATA;
+		/* Return the items found so far. The next request gets the error. */
+		if (r)
+			return ret[0] || ret[2] ? 0 : r;
+		if (ret[2] && item.batch &&
+		    out->len + record_stored_len(item.batch->recs) > LOOK_BYTES_MAX)
+			break;
+		ret[1] = (int64_t)out->len;
+		put_item(out, &item);
+		at.after = item.name;
+		at.has_after = true;
+	} while (++ret[2] < l->v[3] && out->len < PAGE_BYTES_MAX && plog_work(p->log) < work_max);
+	return 0;
 }
 
 static int put_records(struct be_partition *p, const struct part_view *v, const struct look *l,
@@ -143,13 +235,18 @@ static int put_records(struct be_partition *p, const struct part_view *v, const 
 		return -ENODATA;
 	for (unsigned i = 0; i < RECORDS_MAX && plog_work(p->log) < work_max; i++) {
 		const struct batch *b;
-		const int r = key_log_next(p, v, l->key, *ret_next, &b);
+		int64_t end = v->end;
+		const int r = l->what == LOOK_KEY_RECORDS
+				      ? key_log_next(p, v, l->key, *ret_next, &b)
+				      : key_log_scan(p, v, l->key, *ret_next, &b, &end);
 
-		if (r == -ENODATA)
-			*ret_next = v->end;
+		if (r == -ENODATA || r == -EINPROGRESS) {
+			*ret_next = end;
+			break;
+		}
 		/* Return the records found so far. The next request gets the error. */
 		if (r)
-			return i || r == -ENODATA ? 0 : r;
+			return i ? 0 : r;
 		if (i && out->len + record_stored_len(b->recs) > LOOK_BYTES_MAX)
 			break;
 		put_record(out, b);
@@ -163,6 +260,8 @@ struct hash_walk {
 	struct buf *out;
 	uint64_t work_max;
 	int64_t next, end;
+	bool has_prefixes;
+	size_t prefix_len;
 };
 
 static int put_hash(void *ctx, const struct batch_head *head, const struct record *rec)
@@ -175,15 +274,22 @@ static int put_hash(void *ctx, const struct batch_head *head, const struct recor
 		buf_put_le64(w->out, (uint64_t)rec->offset);
 		buf_put_le64(w->out,
 			     record_key_hash((struct record_key){ rec->key, rec->key_len }));
+		if (w->has_prefixes)
+			buf_put_word16(w->out,
+				       (struct word){ (const char *)rec->key,
+						      MIN((size_t)rec->key_len, w->prefix_len) });
 	}
 	return w->next == w->end || w->out->len >= LOOK_BYTES_MAX ||
 	       (ends_batch && plog_work(w->log) >= w->work_max);
 }
 
-static int put_hashes(struct be_partition *p, const struct part_view *v, int64_t offset,
+static int put_hashes(struct be_partition *p, const struct part_view *v, const struct look *l,
 		      struct buf *out, int64_t *ret_next)
 {
+	const int64_t offset = l->v[0];
 	struct hash_walk w = { .log = p->log,
+			       .has_prefixes = l->what == LOOK_KEY_PREFIXES,
+			       .prefix_len = MIN((size_t)l->v[1], (size_t)PART_KEY_LEN_MAX),
 			       .out = out,
 			       .work_max = plog_work(p->log) + WORK_MAX,
 			       .next = offset,
@@ -209,10 +315,12 @@ int key_log_look(struct be_partition *p, const struct part_view *v, const struct
 		return r;
 	if (l->what == LOOK_KEY_BACK)
 		return key_log_back(p, v, l->key, l->v[0], l->v[1], ret);
-	if (l->what == LOOK_KEY_RECORDS)
+	if (l->what == LOOK_KEY_LIST)
+		return put_items(p, v, l, out, ret) ?: buf_err(out);
+	if (look_has_records(l->what))
 		return put_records(p, v, l, out, &ret[0]) ?: buf_err(out);
-	if (l->what == LOOK_KEY_HASHES)
-		return put_hashes(p, v, l->v[0], out, &ret[0]) ?: buf_err(out);
+	if (l->what == LOOK_KEY_HASHES || l->what == LOOK_KEY_PREFIXES)
+		return put_hashes(p, v, l, out, &ret[0]) ?: buf_err(out);
 	r = key_log_last(p, v, l->key, INT64_MAX, &b);
 	if (!r)
 		put_record(out, b);

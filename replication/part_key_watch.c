@@ -1,9 +1,10 @@
 /*
- * Wakes the readers of a key; see part_keys.h.
+ * Wakes the readers of a key or a prefix; see part_keys.h.
  *
  * The watches of a partition share one *scan*. When the view rises, it gets the key hashes of the
  * new records, from the local log or from another broker, and looks each one up in a table of the
- * watches. The scan runs in a turn of its own, because it would invalidate a borrowed batch.
+ * watches. The scan runs in a turn of its own, because it would invalidate a borrowed batch. For
+ * watches of prefixes, it also gets the first bytes of each key, and hashes each length in use.
  *
  * A watch knows two ranges in which its key has no record:
  *
@@ -15,6 +16,8 @@
  */
 #include "replication/part_remote_impl.h"
 
+#include "lib/base/array.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -25,10 +28,16 @@ struct scan_basis {
 	bool is_readable, is_remote, is_away;
 };
 
+struct prefix_len {
+	uint32_t len, watch_cnt;
+};
+
 struct key_watches {
 	struct list link;	   /* all->key_watches; first, because parts_free() frees it */
 	struct be_partition *part; /* NULL: it has no watches, and is freed by `turn` */
 	struct hash_table by_hash;
+	struct prefix_len *lens; /* owned; ascending */
+	uint32_t len_cnt, len_cap;
 	struct list watches;
 	struct list due; /* the watches to fire in the next turn */
 	struct scan_basis basis;
@@ -112,13 +121,13 @@ static void check_basis(struct key_watches *s)
 
 /* ---- The scan ---- */
 
-static void on_record(struct key_watches *s, int64_t offset, uint64_t hash)
+static void on_record(struct key_watches *s, int64_t offset, uint64_t hash, int prefix_len)
 {
 	s->scanned = offset;
 	TABLE_FOREACH(pos, &s->by_hash, (uint32_t)hash) {
 		struct part_key_watch *w = CONTAINER_OF(pos, struct part_key_watch, by_hash);
 
-		if (w->hash != hash)
+		if (w->hash != hash || w->prefix_len != prefix_len)
 			continue;
 		w->clear_end = clear_end_of(w);
 		w->hit_end = offset + 1;
@@ -136,10 +145,14 @@ static int match(struct key_watches *s, const struct buf *hashes, int64_t next)
 	while (cur_left(&c)) {
 		const int64_t offset = (int64_t)cur_get_le64(&c);
 		const uint64_t hash = cur_get_le64(&c);
+		const struct word start = cur_get_word(&c, s->len_cnt ? cur_get_le16(&c) : 0);
 
 		if (c.err || offset < s->scanned || offset >= next)
 			return -EBADMSG;
-		on_record(s, offset, hash);
+		on_record(s, offset, hash, -1);
+		for (uint32_t i = 0; i < s->len_cnt && s->lens[i].len <= start.len; i++)
+			on_record(s, offset, hash_xxh3(start.text, s->lens[i].len),
+				  (int)s->lens[i].len);
 	}
 	s->scanned = next;
 	return 0;
@@ -214,7 +227,9 @@ static void on_turn(struct completion *token, int err, const struct be_why *why)
 	}
 	check_basis(s);
 	if (must_scan(s)) {
-		const struct look l = { .what = LOOK_KEY_HASHES, .v = { s->scanned } };
+		const struct look l = { .what = s->len_cnt ? LOOK_KEY_PREFIXES : LOOK_KEY_HASHES,
+					.v = { s->scanned,
+					       s->len_cnt ? s->lens[s->len_cnt - 1].len : 0 } };
 		const int r = s->part->far ? scan_remotely(s, &l) : scan_locally(s, &l);
 
 		if (r == -EAGAIN)
@@ -278,11 +293,47 @@ int part_key_watch(struct be_partition *p, struct record_key key, struct part_ke
 		return -ENOMEM;
 	w->set = s;
 	w->hash = record_key_hash(key);
+	w->prefix_len = -1;
 	w->clear_start = w->clear_end = w->hit_end = s->scanned;
 	list_init(&w->due);
 	list_put(&s->watches, &w->link);
 	hash_table_add(&s->by_hash, &w->by_hash, (uint32_t)w->hash);
 	return 0;
+}
+
+static uint32_t find_len(const struct key_watches *s, size_t len)
+{
+	return ARRAY_SEARCH(i, 0, s->len_cnt, s->lens[i].len < len);
+}
+
+int part_prefix_watch(struct be_partition *p, struct record_key prefix, struct part_key_watch *w)
+{
+	const int r = prefix.len > PART_KEY_LEN_MAX ? -ENAMETOOLONG : part_key_watch(p, prefix, w);
+	struct key_watches *s = w->set;
+	uint32_t idx;
+
+	if (r)
+		return r;
+	idx = find_len(s, prefix.len);
+	if (idx == s->len_cnt || s->lens[idx].len != prefix.len) {
+		if (ARRAY_RESERVE(s->lens, s->len_cnt, s->len_cap, 4)) {
+			part_key_unwatch(w);
+			return -ENOMEM;
+		}
+		ARRAY_OPEN_GAP(s->lens, s->len_cnt, idx);
+		s->lens[idx] = (struct prefix_len){ .len = (uint32_t)prefix.len };
+	}
+	s->lens[idx].watch_cnt++;
+	w->prefix_len = (int)prefix.len;
+	return 0;
+}
+
+static void forget_len(struct key_watches *s, size_t len)
+{
+	const uint32_t idx = find_len(s, len);
+
+	if (!--s->lens[idx].watch_cnt)
+		memmove(s->lens + idx, s->lens + idx + 1, (--s->len_cnt - idx) * sizeof(*s->lens));
 }
 
 void part_key_unwatch(struct part_key_watch *w)
@@ -295,8 +346,11 @@ void part_key_unwatch(struct part_key_watch *w)
 	list_remove(&w->link);
 	list_remove(&w->due);
 	hash_table_remove(&s->by_hash, &w->by_hash);
+	if (w->prefix_len >= 0)
+		forget_len(s, (size_t)w->prefix_len);
 	if (!list_is_empty(&s->watches))
 		return;
+	free(s->lens);
 	hash_table_fini(&s->by_hash);
 	s->part->key_watches = NULL;
 	s->part = NULL;

@@ -37,20 +37,23 @@ static int decode(struct part_far *far, const struct question *q, int64_t offset
 	return -EIO;
 }
 
-static int next_remotely(struct be_partition *p, struct record_key key, int64_t offset,
-			 const struct batch **ret, int64_t *ret_end)
+static int next_remotely(struct be_partition *p, enum look_what what, struct record_key key,
+			 int64_t offset, const struct batch **ret, int64_t *ret_end)
 {
 	struct part_far *far = p->far;
 
 	if (far->has_view && offset < far->view.start)
 		return -ESTALE;
 	for (*ret_end = offset; !far->has_view || *ret_end < far->view.end;) {
-		const struct look l = { .what = LOOK_KEY_RECORDS, .v = { *ret_end }, .key = key };
+		const struct look l = { .what = what, .v = { *ret_end }, .key = key };
 		struct question *q;
 		int r = part_far_ask(far, &l, &q);
 
+		/* The responses for the offsets that were passed need not stay in the cache. */
 		if (r)
-			return r;
+			return r == -EAGAIN && what == LOOK_PREFIX_RECORDS && *ret_end > offset
+				       ? -EINPROGRESS
+				       : r;
 		r = decode(far, q, *ret_end, ret);
 		if (r ? r != -ENODATA : (*ret)->head.base_offset < far->view.end)
 			return r;
@@ -69,9 +72,32 @@ int part_key_batch(struct be_partition *p, struct record_key key, int64_t offset
 	if (r)
 		return r;
 	if (p->far)
-		return next_remotely(p, key, offset, ret, ret_end);
+		return next_remotely(p, LOOK_KEY_RECORDS, key, offset, ret, ret_end);
 	*ret_end = MAX(offset, part_view(p)->end);
 	return local_result(p, key_log_next(p, part_view(p), key, offset, ret));
+}
+
+int part_prefix_batch(struct be_partition *p, struct record_key prefix, int64_t offset,
+		      const struct batch **ret, int64_t *ret_end)
+{
+	const int r = begin(p, prefix);
+
+	if (r)
+		return r;
+	if (p->far)
+		return next_remotely(p, LOOK_PREFIX_RECORDS, prefix, offset, ret, ret_end);
+	return local_result(p, key_log_scan(p, part_view(p), prefix, offset, ret, ret_end));
+}
+
+int part_key_list(struct be_partition *p, const struct key_listing *l, struct key_item *ret)
+{
+	const int r = begin(p, l->prefix);
+
+	if (r)
+		return r;
+	if (p->far)
+		return part_far_list(p, l, ret);
+	return local_result(p, key_log_list(p, part_view(p), l, ret));
 }
 
 int part_key_last(struct be_partition *p, struct record_key key, const struct batch **ret)

@@ -12,8 +12,8 @@
 #include "replication/part.h"
 #include "store/log/plog_keys.h"
 
-/* The longest key that can be read. A longer one fails with -ENAMETOOLONG. */
-#define PART_KEY_LEN_MAX 1024U
+/* The longest key or prefix that can be asked for. A longer one fails with -ENAMETOOLONG. */
+#define PART_KEY_LEN_MAX KEY_NAME_PLAIN_MAX
 /* The most records that one part_key_back() passes, which bounds its work. */
 #define PART_KEY_BACK_MAX 1024
 
@@ -35,13 +35,35 @@ MUST_CHECK int part_key_last(struct be_partition *p, struct record_key key,
 MUST_CHECK int part_key_back(struct be_partition *p, struct record_key key, int64_t offset,
 			     int64_t n, int64_t *ret_offset, int64_t *ret_cnt);
 
+/*
+ * Gets the first key after l->after that has l->prefix and whose newest record before l->end is a
+ * value. -ENODATA if there is none. The caller continues with the item's name as l->after, on any
+ * broker, and merges partitions with record_key_compare(). The item is borrowed until the next read
+ * of any partition.
+ *
+ * To bound its work among deleted keys, the call may return an item without has_value. The caller
+ * merges it like any other and continues after it, but does not show it.
+ *
+ * A key that has a value throughout a listing appears exactly once. Its record is at or after
+ * l->end only if compaction may have removed the earlier ones; see plog_key_list().
+ *
+ * Like the other calls for a prefix, it fails with -EPROTONOSUPPORT if only brokers of an older
+ * release have the partition.
+ */
+MUST_CHECK int part_key_list(struct be_partition *p, const struct key_listing *l,
+			     struct key_item *ret);
+/* Like part_key_batch(), for all keys with a prefix. It reads the log from `offset` on, and fails
+ * with -EINPROGRESS after a slice of work without a match. Call it again from *ret_end. */
+MUST_CHECK int part_prefix_batch(struct be_partition *p, struct record_key prefix, int64_t offset,
+				 const struct batch **ret, int64_t *ret_end);
+
 /* Call this before a part_append() by key, while the request can still be retried. Returns 0 or
  * -EAGAIN. part_append() itself never returns -EAGAIN. On a standalone broker it would block on
  * the disk, fail with -EBUSY while the index is built, and report a conflict before its sync. */
 MUST_CHECK int part_key_prepare(struct be_partition *p, struct record_key key,
 				int64_t expected_off);
 
-/* A reader's interest in one key. Zero-initialize it, and set `fire`. */
+/* A reader's interest in one key or prefix. Zero-initialize it, and set `fire`. */
 struct part_key_watch {
 	/* The reader must look again: the view has a new record of the key, or the partition was
 	 * truncated, deleted or the like. The callback must not read, watch or unwatch. */
@@ -52,12 +74,16 @@ struct part_key_watch {
 	struct table_link by_hash;
 	struct list link, due;
 	uint64_t hash;
+	int prefix_len; /* -1 for a key */
 	int64_t clear_start, clear_end, hit_end;
 };
 
 /* The caller must hold a reference to the topic until part_key_unwatch(). Fails with -ENOMEM. */
 MUST_CHECK int part_key_watch(struct be_partition *p, struct record_key key,
 			      struct part_key_watch *w);
+/* The same for the readers of part_prefix_batch(). */
+MUST_CHECK int part_prefix_watch(struct be_partition *p, struct record_key prefix,
+				 struct part_key_watch *w);
 /* This and the next three calls accept a watch that has not been started. */
 void part_key_unwatch(struct part_key_watch *w);
 /* Reports that part_key_batch() at `offset` has just returned -ENODATA and `end`. The watch fires

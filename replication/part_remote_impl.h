@@ -23,6 +23,12 @@ struct question {
 	struct list waiters;
 	int64_t took_ms; /* until the response came */
 	uint64_t done_round;
+	unsigned unsupported_cnt; /* attempts that went to a broker of an older release */
+	/* For a page of a listing: the last round that used it, and the last item that was passed.
+	 */
+	uint64_t used_round;
+	size_t item_pos;
+	bool is_continued; /* the next page has been asked for */
 	uint8_t key[];
 };
 
@@ -52,5 +58,8 @@ struct part_far {
 MUST_CHECK int part_far_ask(struct part_far *far, const struct look *l, struct question **ret);
 /* Frees a request and its response. */
 void part_far_forget(struct part_far *far, struct question *q);
+/* part_key_list() on another broker. */
+MUST_CHECK int part_far_list(struct be_partition *p, const struct key_listing *l,
+			     struct key_item *ret);
 
 #endif

@@ -69,7 +69,7 @@ bool part_far_is_active(const struct be_partition *p)
 static bool has_data(const struct question *q)
 {
 	return q->look.what == LOOK_BYTES || q->look.what == LOOK_BATCHES ||
-	       q->look.what == LOOK_KEY_RECORDS;
+	       look_has_records(q->look.what);
 }
 
 void part_far_forget(struct part_far *far, struct question *q)
@@ -112,7 +112,7 @@ static struct question *request_new(struct part_far *far, const struct look *l)
 static bool is_fresh(const struct part_far *far, const struct question *q)
 {
 	/* Each read of an idle key would otherwise add an empty range that the next one follows. */
-	bool is_empty = q->look.what == LOOK_KEY_RECORDS && !q->data.len;
+	bool is_empty = look_has_records(q->look.what) && !q->data.len;
 
 	return !q->round || q->round >= parts_since(all_of(far)) ||
 	       (has_data(q) && !is_empty && !(q->is_done && q->answer.err));
@@ -359,7 +359,7 @@ static void drop_cache(struct part_far *far)
 	LIST_FOREACH_SAFE(pos, tmp, &far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-		if (q->is_done && has_data(q) && !q->answer.err)
+		if (q->is_done && (has_data(q) || q->look.what == LOOK_KEY_LIST) && !q->answer.err)
 			part_far_forget(far, q);
 	}
 }
@@ -556,6 +556,20 @@ void part_on_seen(struct be_partition *p, const struct look_answer *a, const voi
 		take_response(far, q, a, data, len);
 		return;
 	}
+}
+
+/* Tries the other replicas first. part_source_node() chooses the leader every second time. */
+void part_on_unsupported(struct be_partition *p, const struct look *l)
+{
+	struct question *q = CONTAINER_OF(l, struct question, look);
+	struct replica_set scratch;
+
+	PRE(look_is_by_prefix(l->what));
+	q->due_ms = all_of(p->far)->mono_ms;
+	if (++q->unsupported_cnt <= 2 * part_set(p, &scratch)->cnt)
+		return;
+	q->answer.err = -EPROTONOSUPPORT;
+	finish(p->far, q);
 }
 
 /* ---- The calls of part.h ---- */

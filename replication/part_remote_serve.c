@@ -159,6 +159,9 @@ static int look(struct be_partition *p, const struct look *l, int64_t *ret, stru
 	case LOOK_KEY_LAST:
 	case LOOK_KEY_BACK:
 	case LOOK_KEY_HASHES:
+	case LOOK_PREFIX_RECORDS:
+	case LOOK_KEY_PREFIXES:
+	case LOOK_KEY_LIST:
 		parts_miss(p->topic->all, NULL, NULL, false);
 		r = key_log_look(p, part_view(p), l, ret, out);
 		break;

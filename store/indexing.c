@@ -60,5 +60,5 @@ int64_t indexing_deadline(const struct store *s)
 {
 	if (key_pool_has_work(&s->indexing.pool) && !s->indexing.is_reading && !s->failed)
 		return MAX(s->mono_ms, s->indexing.rest_ms);
-	return list_is_empty(&s->indexing.pool.failed) ? INT64_MAX : s->indexing.retry_ms;
+	return key_pool_needs_retry(&s->indexing.pool) ? s->indexing.retry_ms : INT64_MAX;
 }

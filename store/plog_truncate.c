@@ -219,7 +219,7 @@ int plog_truncate(struct plog *p, const struct plog_point *at, bool syncs)
 	}
 	if (r < 0)
 		return r;
-	r = last ? segment_keys_cut(last, at->meta_len, syncs) : 0;
+	r = plog_keys_cut(p, last ? at->next_offset : -1, syncs);
 	for (uint32_t i = keep ? keep - 1 : 0; !r && i < p->seg_cnt; i++)
 		r = segment_unlink_index(p->segs[i]);
 	while (!r && p->seg_cnt > keep)

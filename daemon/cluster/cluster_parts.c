@@ -109,6 +109,12 @@ static void send_read_request(void *ctx, struct be_partition *p, uint32_t node,
 {
 	struct cluster *c = cluster_of(ctx);
 
+	if (look_is_by_prefix(l->what) && cluster_peer_version(c, node) < SINCE_KEY_LISTING) {
+		/* The version of a broker that is not connected is only a lower bound. */
+		if (cluster_is_reachable(c, node))
+			part_on_unsupported(p, l);
+		return;
+	}
 	wire_put_look(&c->out, address_of(c, p), l);
 	cluster_send(c, node);
 }

@@ -474,7 +474,8 @@ static void get_look(struct cursor *c, struct look *ret)
 	ret->is_denied = false;
 	ret->key.len = look_is_by_key(ret->what) ? cur_get_le16(c) : 0;
 	ret->key.data = cur_get(c, ret->key.len);
-	if (ret->what >= LOOK_WHAT_CNT || ret->key.len > PART_KEY_LEN_MAX)
+	if (ret->what >= LOOK_WHAT_CNT ||
+	    ret->key.len > (ret->what == LOOK_KEY_LIST ? KEY_NAME_MAX : PART_KEY_LEN_MAX))
 		c->err = -EBADMSG;
 }
 

@@ -15,7 +15,7 @@ uint64_t hash_xxh3_seed(const void *data, size_t len, uint64_t seed);
 /* The checksum of lz4 frames. */
 uint32_t hash_xxh32(const void *data, size_t len);
 
-/* XXH3-128: the low and the high half. For telling keys apart in memory; it is in no file. */
+/* XXH3-128: the low and the high half. For telling keys apart. */
 void hash_xxh3_128(const void *data, size_t len, uint64_t seed, uint64_t ret[2]);
 
 /* A running XXH3-64: hash_run_get() over pieces equals hash_xxh3(), or hash_xxh3_seed(), over their

@@ -243,7 +243,7 @@ int wire_get_record(struct cursor *c, const struct wire_batch *b, struct buf *he
 	return r;
 }
 
-const uint8_t *wire_get_key(struct cursor *c, uint32_t *ret_len)
+const uint8_t *wire_get_key(struct cursor *c, uint32_t *ret_len, bool *ret_is_tombstone)
 {
 	struct cursor in = { .data = get_bytes(c, ret_len), .pos = 1 };
 	const uint8_t *key;
@@ -256,6 +256,7 @@ const uint8_t *wire_get_key(struct cursor *c, uint32_t *ret_len)
 	get_varint(&in);
 	get_varint(&in);
 	key = get_bytes(&in, ret_len);
+	*ret_is_tombstone = get_varint(&in) < 0;
 	c->err = in.err;
 	return key;
 }

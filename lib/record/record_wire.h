@@ -90,7 +90,7 @@ MUST_CHECK int wire_get_record(struct cursor *c, const struct wire_batch *b, str
 MUST_CHECK int wire_get_fetched(struct cursor *c, const struct wire_batch *b, struct buf *headers,
 				struct record *ret);
 /* Skips the next record, and returns its key as in struct record. An error is left in c->err. */
-const uint8_t *wire_get_key(struct cursor *c, uint32_t *ret_len);
+const uint8_t *wire_get_key(struct cursor *c, uint32_t *ret_len, bool *ret_is_tombstone);
 /* Decodes all b->cnt records of an uncompressed batch. They borrow from `headers`, which is reset
  * first. Fails with -EBADMSG or -ENOMEM. */
 MUST_CHECK int wire_get_records(const struct wire_batch *b, struct buf *headers,

@@ -185,16 +185,12 @@ static int on_odd_name(void *ctx, const char *name)
 /* Key indexes are never synced, so an incomplete file after a power loss is not an error. */
 static void check_key_indexes(struct verify *v, const struct offline_dir *d)
 {
-	for (uint32_t i = 0; d->plog->keys.has_files && i < d->plog->seg_cnt; i++) {
-		struct segment *seg = d->plog->segs[i];
+	int64_t start;
 
-		if (!segment_load(seg) && segment_keys_verify(seg) == -EBADMSG)
-			verify_note(
-				v, d->name,
-				"the key index of segment %lld is corrupt; the broker rebuilds it",
-				(long long)seg->base_offset);
-		segment_close(seg, false);
-	}
+	if (d->plog->keys.has_files && plog_keys_verify(d->plog, &start) == -EBADMSG)
+		verify_note(v, d->name,
+			    "the key index from offset %lld is corrupt; the broker rebuilds it",
+			    (long long)start);
 }
 
 static bool is_partition_metadata(const struct buf *b, uint8_t ret_id[16])

@@ -86,6 +86,7 @@ int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t slots_max,
 	buf_init(&c->meta);
 	buf_init(&c->values);
 	rewrite_init(&c->w, p);
+	c->w.only_removes = true;
 	r = disk_random(p->disk, &seed, sizeof(seed));
 	if (r) {
 		cleaner_free(c);

@@ -1,116 +1,106 @@
 /* Encodes and decodes the parts of a key index; see key_file.h. */
 #include "store/log/key_file.h"
 
-#include "lib/base/hash.h"
-
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #define MAGIC 0x4b534654U /* "TFSK" */
-#define VERSION 1U
-#define RUNS_POS 96U
-/* Far more than any segment needs. It keeps sums of positions from overflowing. */
-#define FILE_LEN_MAX (1ULL << 36)
+#define VERSION 2U
+#define SUFFIX ".keyindex"
+#define ID_LEN (20U + 1U + 20U + 1U + 16U)
 
-static_assert(sizeof(struct key_entry) == KEY_ENTRY_LEN, "blocks are copied as arrays of le32");
-
-const char *key_file_suffix(enum key_file file)
-{
-	return file == KEY_FILE_MAIN ? ".keys" : ".keyruns";
-}
+static_assert(sizeof(struct key_block) == KEY_BLOCK_LEN, "blocks are stored as they are in memory");
+static_assert(3 * (sizeof(struct key_slot) + KEY_NAME_MAX) + 16 <= KEY_BLOCK_LEN);
 
 bool key_file_is_name(const char *name)
 {
-	return strspn(name, "0123456789") == 20 &&
-	       (!strcmp(name + 20, key_file_suffix(KEY_FILE_MAIN)) ||
-		!strcmp(name + 20, key_file_suffix(KEY_FILE_RUNS)));
+	const char *suffix = strchr(name, '.');
+
+	return strspn(name, "0123456789") == 20 && suffix &&
+	       (!strcmp(suffix, SUFFIX) || !strcmp(suffix, SUFFIX ".new") ||
+		!strcmp(suffix, ".keys") || !strcmp(suffix, ".keyruns")) &&
+	       strlen(name) < KEY_FILE_NAME_MAX;
 }
 
-void key_manifest_encode(const struct key_manifest *m, uint64_t seed, uint8_t ret[KEY_MANIFEST_LEN])
+void key_file_name(const struct key_file_id *id, bool is_finished, char ret[KEY_FILE_NAME_MAX])
 {
-	const struct key_coverage *c = &m->covered;
-	struct buf b = { .data = ret, .cap = KEY_MANIFEST_LEN };
+	snprintf(ret, KEY_FILE_NAME_MAX, "%020" PRId64 "-%020" PRId64 "-%016" PRIx64 SUFFIX "%s",
+		 id->start, id->end, id->salt, is_finished ? "" : ".new");
+}
 
-	PRE(m->run_cnt <= KEY_RUNS_MAX);
-	memset(ret, 0, KEY_MANIFEST_LEN);
+bool key_file_parse(const char *name, struct key_file_id *ret)
+{
+	char canonical[KEY_FILE_NAME_MAX];
+
+	if (strlen(name) < ID_LEN)
+		return false;
+	*ret = (struct key_file_id){ strtoll(name, NULL, 10), strtoll(name + 21, NULL, 10),
+				     strtoull(name + 42, NULL, 16) };
+	key_file_name(ret, true, canonical);
+	return ret->start >= 0 && ret->start < ret->end && !strcmp(name, canonical);
+}
+
+void key_head_encode(const struct key_head *h, const struct key_file_id *id,
+		     uint8_t ret[KEY_HEAD_LEN])
+{
+	const struct key_coverage *c = &h->covered;
+	struct buf b = { .data = ret, .cap = KEY_HEAD_LEN };
+
+	memset(ret, 0, KEY_HEAD_LEN);
 	buf_put_le32(&b, MAGIC);
 	buf_put_le32(&b, VERSION);
 	buf_put_le64(&b, 0);
-	buf_put_le64(&b, m->salt);
-	buf_put_le64(&b, m->len[KEY_FILE_MAIN]);
-	buf_put_le64(&b, m->len[KEY_FILE_RUNS]);
-	buf_put_le32(&b, c->meta_end);
-	buf_put_le32(&b, c->data_end);
-	buf_put_le32(&b, c->end_off);
-	buf_put_le32(&b, c->last_pos);
-	buf_put_le64(&b, c->last_hash);
-	buf_put_le32(&b, c->bad_pos);
-	buf_put_le32(&b, c->bad_off);
-	buf_put_le32(&b, c->bad_end);
-	buf_put_le32(&b, m->run_cnt);
-	buf_put_le32(&b, c->misplaced_end);
-	b.len = RUNS_POS;
-	for (uint32_t i = 0; i < m->run_cnt; i++) {
-		buf_put_le64(&b, m->runs[i].pos);
-		buf_put_le64(&b, m->runs[i].salt);
-		buf_put_le32(&b, m->runs[i].cnt);
-		buf_put_le32(&b, m->runs[i].end_off);
-		buf_put_le32(&b, m->runs[i].level);
-		buf_put_le32(&b, m->runs[i].file);
-	}
-	le64_store(ret + 8, hash_xxh3_seed(ret + 16, KEY_MANIFEST_LEN - 16, seed));
+	buf_put_le64(&b, (uint64_t)id->start);
+	buf_put_le64(&b, (uint64_t)id->end);
+	buf_put_le64(&b, (uint64_t)c->unknown_start);
+	buf_put_le64(&b, (uint64_t)c->unknown_end);
+	buf_put_le64(&b, (uint64_t)c->misplaced_end);
+	buf_put_le64(&b, (uint64_t)c->last.offset);
+	buf_put_le64(&b, c->last.seed);
+	buf_put_le64(&b, c->last.hash);
+	buf_put_le64(&b, h->entry_cnt);
+	buf_put_le32(&b, c->last.meta_pos);
+	buf_put_le32(&b, h->block_cnt);
+	buf_put_le32(&b, h->last_leaf);
+	buf_put_le32(&b, h->span_first);
+	buf_put_le32(&b, h->span_cnt);
+	buf_put_le32(&b, h->segment_cnt);
+	buf_put_le64(&b, h->marks_hash);
+	le64_store(ret + 8, hash_xxh3_seed(ret + 16, KEY_HEAD_LEN - 16, id->salt));
 }
 
-static int decode_runs(struct cursor *in, struct key_manifest *m)
-{
-	uint32_t off = 0;
-
-	for (struct key_run *run = m->runs; run < m->runs + m->run_cnt; run++) {
-		uint32_t file;
-
-		run->pos = cur_get_le64(in);
-		run->salt = cur_get_le64(in);
-		run->cnt = cur_get_le32(in);
-		run->end_off = cur_get_le32(in);
-		run->level = cur_get_le32(in);
-		file = cur_get_le32(in);
-		if (file >= KEY_FILE_CNT || !run->cnt || (uint64_t)off + run->cnt > run->end_off ||
-		    run->pos > m->len[file] || key_run_len(run->cnt) > m->len[file] - run->pos)
-			return -EBADMSG;
-		run->file = file;
-		off = run->end_off;
-	}
-	return off <= m->covered.end_off ? 0 : -EBADMSG;
-}
-
-int key_manifest_decode(const uint8_t in[KEY_MANIFEST_LEN], uint64_t seed, struct key_manifest *ret)
+int key_head_decode(const uint8_t in[KEY_HEAD_LEN], const struct key_file_id *id,
+		    struct key_head *ret)
 {
 	struct key_coverage *c = &ret->covered;
 	struct cursor cur;
 
-	cur_init(&cur, in, KEY_MANIFEST_LEN);
+	cur_init(&cur, in, KEY_HEAD_LEN);
 	if (cur_get_le32(&cur) != MAGIC || cur_get_le32(&cur) != VERSION ||
-	    cur_get_le64(&cur) != hash_xxh3_seed(in + 16, KEY_MANIFEST_LEN - 16, seed))
+	    cur_get_le64(&cur) != hash_xxh3_seed(in + 16, KEY_HEAD_LEN - 16, id->salt) ||
+	    cur_get_le64(&cur) != (uint64_t)id->start || cur_get_le64(&cur) != (uint64_t)id->end)
 		return -EBADMSG;
-	ret->salt = cur_get_le64(&cur);
-	ret->len[KEY_FILE_MAIN] = cur_get_le64(&cur);
-	ret->len[KEY_FILE_RUNS] = cur_get_le64(&cur);
-	c->meta_end = cur_get_le32(&cur);
-	c->data_end = cur_get_le32(&cur);
-	c->end_off = cur_get_le32(&cur);
-	c->last_pos = cur_get_le32(&cur);
-	c->last_hash = cur_get_le64(&cur);
-	c->bad_pos = cur_get_le32(&cur);
-	c->bad_off = cur_get_le32(&cur);
-	c->bad_end = cur_get_le32(&cur);
-	ret->run_cnt = cur_get_le32(&cur);
-	c->misplaced_end = cur_get_le32(&cur);
-	if (ret->run_cnt > KEY_RUNS_MAX || ret->len[KEY_FILE_MAIN] < KEY_MANIFEST_LEN ||
-	    MAX(ret->len[KEY_FILE_MAIN], ret->len[KEY_FILE_RUNS]) > FILE_LEN_MAX ||
-	    c->meta_end < FORMAT_HEAD_LEN || MAX(c->last_pos, c->bad_pos) >= c->meta_end ||
-	    c->bad_off > c->bad_end || c->bad_end > c->end_off)
+	c->unknown_start = (int64_t)cur_get_le64(&cur);
+	c->unknown_end = (int64_t)cur_get_le64(&cur);
+	c->misplaced_end = (int64_t)cur_get_le64(&cur);
+	c->last.offset = (int64_t)cur_get_le64(&cur);
+	c->last.seed = cur_get_le64(&cur);
+	c->last.hash = cur_get_le64(&cur);
+	ret->entry_cnt = cur_get_le64(&cur);
+	c->last.meta_pos = cur_get_le32(&cur);
+	ret->block_cnt = cur_get_le32(&cur);
+	ret->last_leaf = cur_get_le32(&cur);
+	ret->span_first = cur_get_le32(&cur);
+	ret->span_cnt = cur_get_le32(&cur);
+	ret->segment_cnt = cur_get_le32(&cur);
+	ret->marks_hash = cur_get_le64(&cur);
+	if (ret->last_leaf >= ret->block_cnt || !ret->entry_cnt != !ret->last_leaf ||
+	    ret->entry_cnt > (uint64_t)(id->end - id->start) || c->unknown_start < 0 ||
+	    c->unknown_start > c->unknown_end || c->unknown_end > id->end || c->last.offset < 0)
 		return -EBADMSG;
-	cur.pos = RUNS_POS;
-	return decode_runs(&cur, ret);
+	return 0;
 }
 
 void key_span_encode(const struct key_span *s, uint64_t seed, uint8_t ret[KEY_SPAN_LEN])
@@ -145,28 +135,49 @@ int key_span_decode(const uint8_t in[KEY_SPAN_LEN], uint64_t seed, struct key_sp
 	return ret->cnt <= KEY_SPAN_RECORDS ? 0 : -EBADMSG;
 }
 
-void key_blocks_encode(const struct key_run *run, uint32_t first_block, const struct key_entry *v,
-		       uint32_t cnt, uint8_t *ret)
+bool key_block_put(struct key_block *b, const struct key_entry *e)
 {
-	for (uint32_t i = 0; i < cnt; i += KEY_BLOCK_ENTRIES) {
-		size_t len = (size_t)MIN(cnt - i, KEY_BLOCK_ENTRIES) * KEY_ENTRY_LEN;
+	const size_t slots_end =
+		offsetof(struct key_block, slots) + (b->cnt + 1U) * sizeof(*b->slots);
+	const struct record_key last = b->cnt ? key_block_entry(b, b->cnt - 1U).name : e->name;
+	const bool is_repeat =
+		b->cnt && last.len == e->name.len && !record_key_compare(last, e->name);
+	const size_t len = is_repeat ? 0 : e->name.len;
+	size_t pos = b->cnt ? b->slots[b->cnt - 1].name_pos : KEY_BLOCK_LEN;
 
-		le64_store(ret, hash_xxh3(v + i, len) + run->salt + first_block++);
-		memcpy(ret + 8, v + i, len);
-		ret += 8 + len;
-	}
+	if (slots_end + len > pos)
+		return false;
+	pos -= len;
+	if (len)
+		memcpy((uint8_t *)b + pos, e->name.data, len);
+	b->slots[b->cnt++] = (struct key_slot){ e->offset, e->ref, (uint16_t)pos,
+						(uint16_t)e->name.len & 0x7fff, e->is_tombstone };
+	return true;
 }
 
-int key_blocks_decode(const struct key_run *run, uint32_t first_block, const uint8_t *in,
-		      uint32_t cnt, struct key_entry *ret)
+static uint64_t block_checksum(const struct key_block *b, uint64_t salt, uint32_t number)
 {
-	for (uint32_t i = 0; i < cnt; i += KEY_BLOCK_ENTRIES) {
-		size_t len = (size_t)MIN(cnt - i, KEY_BLOCK_ENTRIES) * KEY_ENTRY_LEN;
+	return hash_xxh3((const uint8_t *)b + 8, KEY_BLOCK_LEN - 8) + salt + number;
+}
 
-		if (le64_load(in) != hash_xxh3(in + 8, len) + run->salt + first_block++)
-			return -EBADMSG;
-		memcpy(ret + i, in + 8, len);
-		in += 8 + len;
-	}
-	return 0;
+void key_block_seal(struct key_block *b, uint64_t salt, uint32_t number)
+{
+	const size_t slots_end = offsetof(struct key_block, slots) + b->cnt * sizeof(*b->slots);
+
+	memset((uint8_t *)b + slots_end, 0, b->slots[b->cnt - 1].name_pos - slots_end);
+	b->checksum = block_checksum(b, salt, number);
+}
+
+int key_block_check(const struct key_block *b, uint64_t salt, uint32_t number)
+{
+	bool is_bad = false;
+
+	if (b->checksum != block_checksum(b, salt, number) || !b->cnt ||
+	    b->cnt > ARRAY_CNT(b->slots) || b->prev_leaf >= number)
+		return -EBADMSG;
+	for (const struct key_slot *s = b->slots; s < b->slots + b->cnt; s++)
+		is_bad |= s->name_len > KEY_NAME_MAX ||
+			  (uint32_t)s->name_pos + s->name_len > KEY_BLOCK_LEN ||
+			  (b->level && (!s->ref || s->ref >= number));
+	return is_bad ? -EBADMSG : 0;
 }

@@ -1,100 +1,133 @@
 /*
- * The stored form of a segment's key index. docs/internals/disk-format.md specifies it.
+ * The stored form of a run of the key index. docs/internals/disk-format.md specifies it.
  *
- * BASE.keys has the *manifest*, the *spans* and, once the segment is closed, its only *run*.
- * BASE.keyruns has the runs until then. Neither file is synced, so every part has a checksum that
- * also depends on its place and on a random salt.
+ *   | header | blocks of a B+ tree, the root last | spans | a mark of each segment |
+ *
+ * A file is written once and never synced. Each block therefore has a checksum that also depends on
+ * its place and on the file's random salt.
  */
 #ifndef TOPICFS_STORE_KEY_FILE_H
 #define TOPICFS_STORE_KEY_FILE_H
 
-#include "lib/record/format.h"
+#include "store/log/plog_keys.h"
 
-#define KEY_RUNS_MAX 64U
-#define KEY_MANIFEST_LEN (96U + 32U * KEY_RUNS_MAX)
+#define KEY_FILE_NAME_MAX 80U
+#define KEY_HEAD_LEN 128U
+#define KEY_BLOCK_LEN 4096U
+/* A block has room for three of the longest names, so this is enough for 2^32 blocks. */
+#define KEY_LEVELS_MAX 22U
 #define KEY_SPAN_LEN 48U
 #define KEY_SPAN_RECORDS 64U
-#define KEY_ENTRY_LEN 12U
-#define KEY_BLOCK_ENTRIES 170U
-#define KEY_BLOCK_LEN (8U + KEY_BLOCK_ENTRIES * KEY_ENTRY_LEN)
 
-enum key_file { KEY_FILE_MAIN, KEY_FILE_RUNS, KEY_FILE_CNT };
-
-/* One record. All offsets in this file are relative to the segment's base offset. */
-struct key_entry {
-	uint32_t off, hash;
-	uint32_t span; /* its position in BASE.keys, in units of KEY_SPAN_LEN */
+/* What a file's name says: it indexes the offsets [start, end). */
+struct key_file_id {
+	int64_t start, end;
+	uint64_t salt;
 };
 
-/* Entries are sorted by this number. */
-static inline uint64_t key_rank(uint32_t hash, uint32_t off)
-{
-	return (uint64_t)hash << 32 | off;
-}
+/* The last batch that was indexed. */
+struct key_place {
+	int64_t offset;
+	uint64_t seed;	   /* of its segment */
+	uint64_t hash;	   /* of the first FORMAT_BATCH_LEN bytes of its metadata */
+	uint32_t meta_pos; /* 0: there is no such batch */
+};
+
+/* What an index knows about its part of the log, besides the entries. */
+struct key_coverage {
+	struct key_place last;
+	int64_t unknown_start, unknown_end; /* includes all records whose keys it may lack */
+	int64_t misplaced_end; /* after the last key that belongs in another partition, or 0 */
+};
+
+struct key_head {
+	struct key_coverage covered;
+	uint64_t entry_cnt;
+	uint32_t block_cnt; /* including block 0, which has the header */
+	uint32_t last_leaf;
+	uint32_t span_first, span_cnt; /* span numbers wrap around */
+	uint32_t segment_cnt;
+	uint64_t marks_hash;
+};
+
+/* One record in a leaf, or the last record below a child. */
+struct key_entry {
+	struct record_key name;
+	int64_t offset;
+	uint32_t ref; /* the number of the record's span, or of the child's block */
+	bool is_tombstone;
+};
+
+struct key_slot {
+	int64_t offset;
+	uint32_t ref;
+	uint16_t name_pos, name_len : 15, is_tombstone : 1;
+};
+
+/* Slots are sorted by name and then by offset. The names fill the block from its end. */
+struct key_block {
+	uint64_t checksum;
+	uint32_t prev_leaf; /* 0: none */
+	uint16_t cnt, level;
+	struct key_slot slots[KEY_BLOCK_LEN / sizeof(struct key_slot) - 1];
+};
 
 /* Consecutive records that can be read and verified without the rest of their batch. */
 struct key_span {
-	uint32_t off, cnt; /* if cnt is 0, the whole batch must be decoded */
+	uint32_t off, cnt; /* from the segment's base; if cnt is 0, the batch must be decoded */
 	uint32_t meta_pos; /* of the batch */
 	uint32_t keys_pos, keys_len, data_pos, data_len;
 	int64_t base_ts_ms; /* from the Kafka header of a bare batch */
 	uint64_t hash;
 };
 
-/* The sorted entries of the offsets from the end of the previous run to end_off. */
-struct key_run {
-	uint64_t pos, salt;
-	uint32_t cnt, end_off;
-	uint32_t level; /* the number of merges that led to it */
-	enum key_file file;
-};
-
-/* The part of a segment that is indexed. */
-struct key_coverage {
-	uint32_t meta_end, data_end, end_off;
-	uint32_t last_pos; /* of the last batch in .meta, or 0 */
-	uint64_t last_hash;
-	/* All unreadable records are in [bad_off, bad_end). The first is at bad_pos in .meta. */
-	uint32_t bad_pos, bad_off, bad_end;
-	uint32_t misplaced_end; /* after the last key that belongs in another partition, or 0 */
-};
-
-struct key_manifest {
-	uint64_t salt; /* of the spans */
-	uint64_t len[KEY_FILE_CNT];
-	struct key_coverage covered;
-	uint32_t run_cnt;
-	struct key_run *runs;
-};
-
-/* Whether this is the name of an index file, without its directory. */
+/* Whether this name, without its directory, belongs to the key index. That includes unfinished
+ * files, and those of release 0.4.0. */
 bool key_file_is_name(const char *name);
-const char *key_file_suffix(enum key_file file);
+/* Whether it is the name of a finished run. */
+bool key_file_parse(const char *name, struct key_file_id *ret);
+void key_file_name(const struct key_file_id *id, bool is_finished, char ret[KEY_FILE_NAME_MAX]);
 
-/* `seed` is the segment's. To decode, ret->runs must have space for KEY_RUNS_MAX runs. */
-void key_manifest_encode(const struct key_manifest *m, uint64_t seed,
-			 uint8_t ret[KEY_MANIFEST_LEN]);
-MUST_CHECK int key_manifest_decode(const uint8_t in[KEY_MANIFEST_LEN], uint64_t seed,
-				   struct key_manifest *ret);
-/* `seed` is the manifest's salt plus key_entry.span. */
+/* All decoders fail with -EBADMSG. */
+void key_head_encode(const struct key_head *h, const struct key_file_id *id,
+		     uint8_t ret[KEY_HEAD_LEN]);
+MUST_CHECK int key_head_decode(const uint8_t in[KEY_HEAD_LEN], const struct key_file_id *id,
+			       struct key_head *ret);
+/* `seed` is the segment's, so a span is invalid once its segment has been rewritten. */
 void key_span_encode(const struct key_span *s, uint64_t seed, uint8_t ret[KEY_SPAN_LEN]);
 MUST_CHECK int key_span_decode(const uint8_t in[KEY_SPAN_LEN], uint64_t seed, struct key_span *ret);
 
-static inline uint32_t key_block_cnt(uint32_t entry_cnt)
+/* Adds an entry after the others. Returns false if the block is full. */
+bool key_block_put(struct key_block *b, const struct key_entry *e);
+void key_block_seal(struct key_block *b, uint64_t salt, uint32_t number);
+/* Blocks are searched as they are stored. A valid one refers only to earlier blocks. */
+MUST_CHECK int key_block_check(const struct key_block *b, uint64_t salt, uint32_t number);
+
+static inline struct key_entry key_block_entry(const struct key_block *b, uint32_t idx)
 {
-	return entry_cnt / KEY_BLOCK_ENTRIES + (entry_cnt % KEY_BLOCK_ENTRIES != 0);
+	const struct key_slot *s = &b->slots[idx];
+
+	return (struct key_entry){ { (const uint8_t *)b + s->name_pos, s->name_len },
+				   s->offset,
+				   s->ref,
+				   s->is_tombstone };
 }
 
-static inline uint64_t key_run_len(uint32_t entry_cnt)
+static inline bool key_entry_is_before(struct key_entry e, struct record_key name, int64_t offset)
 {
-	return (uint64_t)entry_cnt * KEY_ENTRY_LEN + (uint64_t)key_block_cnt(entry_cnt) * 8;
+	const int order = record_key_compare(e.name, name);
+
+	return order ? order < 0 : e.offset < offset;
 }
 
-/* Encodes entries as the run's blocks from first_block on, in key_run_len(cnt) bytes. */
-void key_blocks_encode(const struct key_run *run, uint32_t first_block, const struct key_entry *v,
-		       uint32_t cnt, uint8_t *ret);
-/* The reverse. Like the other decoders, it fails with -EBADMSG. */
-MUST_CHECK int key_blocks_decode(const struct key_run *run, uint32_t first_block, const uint8_t *in,
-				 uint32_t cnt, struct key_entry *ret);
+static inline uint64_t key_spans_pos(const struct key_head *h)
+{
+	return (uint64_t)h->block_cnt * KEY_BLOCK_LEN;
+}
+
+static inline uint64_t key_marks_pos(const struct key_head *h)
+{
+	return key_spans_pos(h) + (uint64_t)h->span_cnt * KEY_SPAN_LEN;
+}
 
 #endif

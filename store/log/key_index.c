@@ -1,4 +1,4 @@
-/* The lifetime and the files of key indexes; see key_index.h. */
+/* The lifetime of key indexes and of their runs and files; see key_index.h. */
 #include "lib/base/log.h"
 #include "store/log/key_impl.h"
 
@@ -6,22 +6,26 @@
 #include <stdio.h>
 
 #define SCRATCH_LEN_MAX ((size_t)2 * MIB)
+#define PATH_LEN (TOPIC_DIR_MAX + KEY_FILE_NAME_MAX)
+
+/* ---- The pool ---- */
 
 void key_pool_init(struct key_pool *pool)
 {
-	/* A table is small enough to be searched linearly, and to be sorted in the CPU's cache. */
+	/* A table is small enough to be sorted in the CPU's cache. */
 	*pool = (struct key_pool){ .bytes_max = (uint64_t)32 * MIB,
 				   .table_entries = 32768,
-				   .merge_width = 16,
+				   .merge_width = KEY_MERGE_WIDTH_MAX,
 				   .slice_work = 32768 };
 	list_init(&pool->queue);
 	list_init(&pool->failed);
+	list_init(&pool->resting);
 	list_init(&pool->tables);
 }
 
 static void trim_buffers(struct key_scratch *s, size_t len_max)
 {
-	struct buf *bufs[] = { &s->meta, &s->data, &s->sorted, &s->out };
+	struct buf *bufs[] = { &s->meta, &s->data, &s->sorted };
 
 	for (size_t i = 0; i < ARRAY_CNT(bufs); i++)
 		if (bufs[i]->cap > len_max)
@@ -40,10 +44,14 @@ void key_pool_fini(struct key_pool *pool)
 	if (!s)
 		return;
 	PRE(!pool->bytes && !pool->merge);
+	LIST_FOREACH_SAFE(pos, tmp, &s->lru)
+		free(LIST_ENTRY(pos, struct key_cached, link));
+	hash_table_fini(&s->blocks);
 	trim_buffers(s, 0);
 	buf_fini(&s->records.bytes);
 	buf_fini(&s->records.headers);
 	expansion_fini(&s->expansion);
+	free(s->writer);
 	free(s);
 	pool->scratch = NULL;
 }
@@ -51,28 +59,342 @@ void key_pool_fini(struct key_pool *pool)
 uint64_t key_pool_memory(const struct key_pool *pool)
 {
 	const struct key_scratch *s = pool->scratch;
-	const struct key_merge *m = pool->merge;
+	uint64_t bytes = pool->bytes;
 
 	if (!s)
 		return 0;
-	return pool->bytes + sizeof(*s) + s->meta.cap + s->data.cap + s->sorted.cap + s->out.cap +
-	       s->records.bytes.cap + s->expansion.unpacked.cap +
-	       s->expansion.cap * sizeof(struct record) +
-	       (m ? sizeof(*m) + m->cnt * sizeof(m->inputs[0]) : 0);
+	for (const struct key_merge *m = pool->merge; m; m = m->below)
+		bytes += sizeof(*m) + m->cnt * sizeof(m->inputs[0]);
+	return bytes + sizeof(*s) + (s->writer ? sizeof(*s->writer) : 0) +
+	       s->block_cnt * sizeof(struct key_cached) + s->meta.cap + s->data.cap +
+	       s->sorted.cap + s->records.bytes.cap + s->expansion.unpacked.cap +
+	       s->expansion.cap * sizeof(struct record);
 }
+
+/* ---- Files ---- */
+
+static void run_path(const struct key_run *run, bool is_finished, char ret[PATH_LEN])
+{
+	char name[KEY_FILE_NAME_MAX];
+
+	key_file_name(&run->id, is_finished, name);
+	snprintf(ret, PATH_LEN, "%s/%s", run->index->plog->dir, name);
+}
+
+static bool run_close(struct key_run *run)
+{
+	/* The checksums reveal a write that has failed late. */
+	const bool was_open = run->fd >= 0;
+	const int r = was_open ? disk_close(run->index->plog->disk, run->fd) : 0;
+
+	ERGO(r, r != -EBADF);
+	run->fd = -1;
+	return was_open;
+}
+
+/* The descriptor is valid until the next disk_open(), which may need to close it. */
+static int run_fd(struct key_run *run, unsigned flags)
+{
+	char path[PATH_LEN];
+	int fd = -1, r;
+
+	if (run->fd >= 0)
+		return run->fd;
+	run_path(run, run->is_finished, path);
+	r = disk_open(run->index->plog->disk, path, flags, &fd);
+	if (!r)
+		run->fd = fd;
+	return r ?: fd;
+}
+
+int key_run_read(struct key_run *run, void *buf, size_t len, uint64_t pos)
+{
+	const int fd = run_fd(run, DISK_RDONLY);
+	const int r = fd < 0 ? fd : disk_read_full(run->index->plog->disk, fd, buf, len, pos);
+
+	return r == -EIO || r == -ENOENT || r == -EACCES || disk_is_no_file(r) ? -EBADMSG : r;
+}
+
+int key_run_write(struct key_run *run, const void *buf, size_t len, uint64_t pos)
+{
+	struct plog *p = run->index->plog;
+	int fd;
+
+	if (p->keys.pool->is_disk_full)
+		return -ENOSPC;
+	run->has_file = p->keys.has_files = true;
+	fd = run_fd(run, DISK_CREATE);
+	return fd < 0 ? fd : disk_write(p->disk, fd, buf, len, pos);
+}
+
+int key_run_finish(struct key_run *run)
+{
+	char from[PATH_LEN], to[PATH_LEN];
+	int r;
+
+	run_close(run);
+	run_path(run, false, from);
+	run_path(run, true, to);
+	r = disk_rename(run->index->plog->disk, from, to);
+	run->is_finished = run->is_checked = !r;
+	return r;
+}
+
+int key_run_read_head(struct key_run *run)
+{
+	uint8_t bytes[KEY_HEAD_LEN];
+
+	return key_run_read(run, bytes, sizeof(bytes), 0)
+		       ?: key_head_decode(bytes, &run->id, &run->head);
+}
+
+static int unlink_name(struct plog *p, const char *name)
+{
+	char path[PATH_LEN];
+	int r;
+
+	snprintf(path, sizeof(path), "%s/%s", p->dir, name);
+	r = disk_unlink(p->disk, path);
+	if (r == -EISDIR)
+		r = disk_set_aside(p->disk, path);
+	return r == -ENOENT ? 0 : r;
+}
+
+static int put_litter(struct key_index *x, const char *name)
+{
+	char padded[KEY_FILE_NAME_MAX] = {};
+	int r;
+
+	snprintf(padded, sizeof(padded), "%s", name);
+	buf_put(&x->litter, padded, sizeof(padded));
+	r = buf_err(&x->litter);
+	x->litter.err = 0;
+	return r;
+}
+
+int key_index_tidy(struct key_index *x)
+{
+	const size_t pos = x->litter.len - KEY_FILE_NAME_MAX;
+	const int r = unlink_name(x->plog, (const char *)x->litter.data + pos);
+
+	if (!r)
+		x->litter.len = pos;
+	if (!x->litter.len)
+		buf_fini(&x->litter);
+	return r;
+}
+
+/* ---- Runs ---- */
+
+struct key_run *key_run_new(struct key_index *x, int64_t start, int64_t end)
+{
+	struct key_run *run = malloc(sizeof(*run));
+
+	if (run)
+		*run = (struct key_run){
+			.index = x, .id = { start, end }, .from = start, .fd = -1
+		};
+	return run;
+}
+
+/* Ends every use of the run's file. */
+static void run_release(struct key_run *run)
+{
+	key_merge_cancel(run->merge);
+	run_close(run);
+	if (run->index->wanted_run == run)
+		run->index->wanted_run = NULL;
+}
+
+static void run_unlink(struct key_run *run)
+{
+	struct key_index *x = run->index;
+	char name[KEY_FILE_NAME_MAX];
+
+	run_release(run);
+	if (!run->has_file)
+		return;
+	run->has_file = false;
+	key_file_name(&run->id, run->is_finished, name);
+	/* A file that cannot even be remembered is checked against the log by the next process. */
+	if (unlink_name(x->plog, name) && !put_litter(x, name))
+		plog_keys_wake(x->plog);
+}
+
+void key_run_delete(struct key_run *run)
+{
+	if (run)
+		run_unlink(run);
+	free(run);
+}
+
+void key_run_set_stale(struct key_run *run)
+{
+	key_merge_cancel(run->merge);
+	run->is_stale = true;
+	plog_keys_wake(run->index->plog);
+}
+
+void key_run_clear(struct key_run *run)
+{
+	run_unlink(run);
+	run->head = (struct key_head){ .covered = { .unknown_start = run->from,
+						    .unknown_end = run->id.end } };
+	run->is_checked = true;
+	key_run_set_stale(run);
+}
+
+void key_run_discard(struct key_run *run)
+{
+	LOG_AT(LOG_WARN, run->index->plog->dir, 0,
+	       "the key index from offset %" PRId64 " does not match its log; rebuilding it",
+	       run->id.start);
+	key_pool_of(run->index)->discard_cnt++;
+	key_run_clear(run);
+}
+
+/* ---- Indexes ---- */
+
+int key_index_reserve(struct key_index *x)
+{
+	return ARRAY_RESERVE(x->runs, x->run_cnt, x->run_cap, 4);
+}
+
+void key_index_insert(struct key_index *x, uint32_t idx, struct key_run *run)
+{
+	PRE(x->run_cnt < x->run_cap);
+	ARRAY_OPEN_GAP(x->runs, x->run_cnt, idx);
+	x->runs[idx] = run;
+}
+
+void key_index_remove(struct key_index *x, uint32_t idx)
+{
+	struct key_run *run = x->runs[idx];
+
+	if (x->patch.start == run->from)
+		key_table_drop(&x->patch);
+	memmove((void *)(x->runs + idx), (void *)(x->runs + idx + 1),
+		(--x->run_cnt - idx) * sizeof(struct key_run *));
+	key_run_delete(run);
+}
+
+uint32_t key_index_find(const struct key_index *x, int64_t offset)
+{
+	return ARRAY_SEARCH(i, 0, x->run_cnt, x->runs[i]->id.end <= offset);
+}
+
+static int on_name(void *ctx, const char *name)
+{
+	struct key_index *x = ctx;
+	struct key_file_id id;
+	struct key_run *run;
+
+	if (!key_file_is_name(name))
+		return 0;
+	if (!key_file_parse(name, &id))
+		return put_litter(x, name);
+	run = key_index_reserve(x) ? NULL : key_run_new(x, id.start, id.end);
+	if (!run)
+		return -ENOMEM;
+	run->id = id;
+	run->has_file = run->is_finished = true;
+	x->runs[x->run_cnt++] = run;
+	return 0;
+}
+
+static int compare_runs(const void *a, const void *b)
+{
+	const struct key_file_id *x = &(*(struct key_run *const *)a)->id;
+	const struct key_file_id *y = &(*(struct key_run *const *)b)->id;
+
+	if (x->end != y->end)
+		return x->end < y->end ? -1 : 1;
+	if (x->start != y->start)
+		return x->start > y->start ? -1 : 1;
+	return (x->salt > y->salt) - (x->salt < y->salt);
+}
+
+int key_index_open(struct plog *p)
+{
+	struct key_pool *pool = p->keys.pool;
+	struct key_index *x;
+	int r;
+
+	if (pool && !pool->scratch) {
+		pool->scratch = calloc(1, sizeof(*pool->scratch));
+		if (!pool->scratch)
+			return -ENOMEM;
+		list_init(&pool->scratch->lru);
+	}
+	if (p->keys.index)
+		return 0;
+	x = p->keys.index = calloc(1, sizeof(*x));
+	if (!x)
+		return -ENOMEM;
+	x->plog = p;
+	x->tail.index = x->patch.index = x;
+	x->loaded_start = INT64_MAX;
+	list_init(&x->tail.link);
+	list_init(&x->patch.link);
+	r = p->keys.has_files ? disk_list(p->disk, p->dir, on_name, x) : 0;
+	if (r) {
+		key_index_free(p);
+		return r;
+	}
+	if (x->run_cnt)
+		qsort((void *)x->runs, x->run_cnt, sizeof(struct key_run *), compare_runs);
+	x->is_loaded = !x->run_cnt;
+	return 0;
+}
+
+void key_index_free(struct plog *p)
+{
+	struct key_index *x = p->keys.index;
+
+	if (!x)
+		return;
+	for (uint32_t i = 0; i < x->run_cnt; i++)
+		run_release(x->runs[i]);
+	for (uint32_t i = 0; i < x->run_cnt; i++)
+		free(x->runs[i]);
+	key_table_drop(&x->tail);
+	key_table_drop(&x->patch);
+	buf_fini(&x->litter);
+	free((void *)x->runs);
+	free(x);
+	p->keys.index = NULL;
+}
+
+void key_index_report_misplaced(struct key_index *x, const struct key_coverage *c)
+{
+	struct plog *p = x->plog;
+
+	if (c->misplaced_end <= p->start_offset || p->has_misplaced_key)
+		return;
+	p->has_misplaced_key = p->keys.is_awaited = true;
+	plog_keys_wake(p);
+}
+
+/* ---- The calls of the log ---- */
 
 void plog_keys_wake(struct plog *p)
 {
 	struct plog_keys *k = &p->keys;
 
 	p->has_misplaced_key &= p->config.key_index;
-	k->is_used |= p->config.key_index || k->has_files;
-	if (k->pool && k->is_used && list_is_empty(&k->link))
-		list_put(&k->pool->queue, &k->link);
+	if (!k->pool || !(p->config.key_index || k->has_files || k->index) ||
+	    (!list_is_empty(&k->link) && !k->is_resting))
+		return;
+	k->is_resting = false;
+	list_remove(&k->link);
+	list_put(&k->pool->queue, &k->link);
 }
 
 void plog_keys_attach(struct plog *p, struct key_pool *pool)
 {
+	/* Recovery may have truncated the segment of the span in memory. */
+	if (pool->scratch)
+		pool->scratch->records.seed = 0;
 	p->keys.pool = pool;
 	list_init(&p->keys.link);
 	plog_keys_wake(p);
@@ -80,200 +402,113 @@ void plog_keys_attach(struct plog *p, struct key_pool *pool)
 
 void plog_keys_detach(struct plog *p)
 {
+	key_index_free(p);
 	if (!p->keys.pool)
 		return;
-	for (uint32_t i = 0; i < p->seg_cnt; i++)
-		segment_keys_forget(p->segs[i]);
 	list_remove(&p->keys.link);
 	p->keys.pool->building_cnt -= p->keys.is_building;
-	p->keys = (struct plog_keys){ 0 };
+	p->keys = (struct plog_keys){};
 }
 
-void key_index_report_misplaced(const struct key_index *x)
+unsigned plog_keys_close(struct plog *p)
 {
-	struct plog *p = x->seg->plog;
+	const struct key_index *x = p->keys.index;
+	unsigned cnt = 0;
 
-	if (!x->covered.misplaced_end || p->has_misplaced_key ||
-	    x->seg->base_offset + x->covered.misplaced_end <= p->start_offset)
+	for (uint32_t i = 0; x && i < x->run_cnt; i++)
+		cnt += run_close(x->runs[i]);
+	return cnt;
+}
+
+void plog_keys_on_rewrite(struct plog *p, uint32_t idx, bool only_removes)
+{
+	const int64_t from = p->segs[idx]->base_offset, stop = key_segment_end(p, idx);
+	struct key_index *x = p->keys.index;
+
+	if (!x)
 		return;
-	p->has_misplaced_key = p->keys.is_awaited = true;
+	if (x->tail.start < stop && from < x->tail.end)
+		key_table_drop(&x->tail);
+	if (x->patch.start < stop && from < x->patch.end)
+		key_table_drop(&x->patch);
+	x->loaded_start = INT64_MAX;
+	for (uint32_t i = 0; i < x->run_cnt; i++) {
+		struct key_run *run = x->runs[i];
+
+		/* The check of the other runs notices the new segment. */
+		if (!run->is_checked || run->id.end <= from || run->id.start >= stop)
+			continue;
+		key_run_set_stale(run);
+		if (!only_removes)
+			key_add_unknown(&run->head.covered, MAX(from, run->from),
+					MIN(stop, run->id.end));
+	}
 	plog_keys_wake(p);
 }
 
-int key_index_new(struct segment *seg, const struct key_manifest *m)
+/* Deletes the files in the litter that reach past the offset. Returns their number. */
+static int cut_litter(struct key_index *x, int64_t offset)
 {
-	struct key_pool *pool = seg->plog->keys.pool;
+	int cnt = 0;
+
+	for (size_t pos = 0; pos < x->litter.len; pos += KEY_FILE_NAME_MAX) {
+		const char *name = (const char *)x->litter.data + pos;
+		struct key_file_id id;
+		int r;
+
+		if (!key_file_parse(name, &id) || id.end <= offset)
+			continue;
+		r = unlink_name(x->plog, name);
+		if (r)
+			return r;
+		cnt++;
+	}
+	return cnt;
+}
+
+int plog_keys_cut(struct plog *p, int64_t offset, bool syncs)
+{
 	struct key_index *x;
-
-	if (!pool->scratch)
-		pool->scratch = calloc(1, sizeof(*pool->scratch));
-	x = pool->scratch ? calloc(1, sizeof(*x)) : NULL;
-	if (!x)
-		return -ENOMEM;
-	x->seg = seg;
-	x->stored = m ? *m : (struct key_manifest){ .covered.meta_end = FORMAT_HEAD_LEN };
-	x->covered = x->stored.covered;
-	x->run_cap = MAX(x->stored.run_cnt, 1U);
-	x->stored.runs = calloc(x->run_cap, sizeof(struct key_run));
-	if (!x->stored.runs) {
-		free(x);
-		return -ENOMEM;
-	}
-	if (m)
-		memcpy(x->stored.runs, m->runs, m->run_cnt * sizeof(struct key_run));
-	list_init(&x->link);
-	seg->keys = x;
-	key_index_report_misplaced(x);
-	plog_keys_wake(seg->plog);
-	return 0;
-}
-
-void key_table_drop(struct key_index *x)
-{
-	key_pool_of(x)->bytes -= x->table.charged;
-	free(x->table.entries);
-	free(x->table.spans);
-	x->table = (struct key_table){ 0 };
-	x->covered = x->stored.covered;
-	list_remove(&x->link);
-}
-
-void segment_keys_close(struct segment *seg)
-{
-	for (unsigned i = 0; i < KEY_FILE_CNT; i++) {
-		/* The checksums reveal a write that has failed late. */
-		int r = seg->key_fd[i] < 0 ? 0 : disk_close(seg->plog->disk, seg->key_fd[i]);
-
-		ERGO(r, r != -EBADF);
-		seg->key_fd[i] = -1;
-	}
-}
-
-void segment_keys_forget(struct segment *seg)
-{
-	struct key_index *x = seg->keys;
-	struct key_pool *pool;
-
-	segment_keys_close(seg);
-	if (!x)
-		return;
-	pool = key_pool_of(x);
-	if (pool->merge && pool->merge->index == x) {
-		free(pool->merge);
-		pool->merge = NULL;
-	}
-	if (pool->scratch->records.owner == x)
-		pool->scratch->records.owner = NULL;
-	key_table_drop(x);
-	free(x->stored.runs);
-	free(x);
-	seg->keys = NULL;
-}
-
-static void get_path(const struct segment *seg, enum key_file file, char ret[SEGMENT_PATH_MAX])
-{
-	snprintf(ret, SEGMENT_PATH_MAX, "%s/%020" PRId64 "%s", seg->plog->dir, seg->base_offset,
-		 key_file_suffix(file));
-}
-
-int key_unlink(struct segment *seg, enum key_file file)
-{
-	char path[SEGMENT_PATH_MAX];
+	bool has_deleted = false;
 	int r;
 
-	if (!seg->plog->keys.has_files)
+	if (!p->keys.has_files && !p->keys.index)
 		return 0;
-	segment_keys_close(seg);
-	get_path(seg, file, path);
-	r = disk_unlink(seg->plog->disk, path);
-	if (r == -EISDIR)
-		r = disk_set_aside(seg->plog->disk, path);
-	return r == -ENOENT ? 0 : r;
+	r = key_index_open(p);
+	if (r)
+		return r;
+	x = p->keys.index;
+	if (p->keys.pool)
+		p->keys.pool->scratch->records.seed = 0;
+	if (x->tail.end > offset)
+		key_table_drop(&x->tail);
+	key_table_drop(&x->patch);
+	while (x->run_cnt && x->runs[x->run_cnt - 1]->id.end > offset) {
+		has_deleted = true;
+		key_index_remove(x, x->run_cnt - 1);
+	}
+	x->loaded_start = INT64_MAX;
+	plog_keys_wake(p);
+	r = cut_litter(x, offset);
+	if (r < 0)
+		return r;
+	return syncs && (has_deleted || r) ? disk_sync_dir(p->disk, p->dir) : 0;
 }
 
-int segment_keys_unlink(struct segment *seg)
+int plog_keys_verify(struct plog *p, int64_t *ret_start)
 {
-	segment_keys_forget(seg);
-	return key_unlink(seg, KEY_FILE_RUNS) ?: key_unlink(seg, KEY_FILE_MAIN);
-}
+	int r = key_index_open(p);
 
-void key_index_discard(struct segment *seg)
-{
-	/* The empty index keeps a file that cannot be removed from being loaded again. */
-	int unlink_err = segment_keys_unlink(seg), r = key_index_new(seg, NULL);
+	for (uint32_t i = 0; !r && i < p->keys.index->run_cnt; i++) {
+		struct key_run *run = p->keys.index->runs[i];
+		struct key_block b;
 
-	LOG_AT(LOG_WARN, seg->plog->dir, unlink_err ?: r,
-	       "the key index of segment %" PRId64 " does not match its log; rebuilding it",
-	       seg->base_offset);
-	seg->plog->keys.pool->discard_cnt++;
-}
-
-/* The descriptor is valid until the next disk_open(), which may need to close it. */
-static int get_fd(struct segment *seg, enum key_file file, unsigned flags)
-{
-	char path[SEGMENT_PATH_MAX];
-	int fd = -1, r;
-
-	seg->used = true;
-	if (seg->key_fd[file] >= 0)
-		return seg->key_fd[file];
-	get_path(seg, file, path);
-	r = disk_open(seg->plog->disk, path, flags, &fd);
-	if (!r)
-		seg->key_fd[file] = fd;
-	return r ?: fd;
-}
-
-int key_read(struct segment *seg, enum key_file file, void *buf, size_t len, uint64_t pos)
-{
-	int fd = get_fd(seg, file, 0);
-	int r = fd < 0 ? fd : disk_read_full(seg->plog->disk, fd, buf, len, pos);
-
-	return r == -EIO || r == -ENOENT || r == -EACCES || disk_is_no_file(r) ? -EBADMSG : r;
-}
-
-int key_write(struct segment *seg, enum key_file file, const void *buf, size_t len, uint64_t pos)
-{
-	struct plog *p = seg->plog;
-	int fd = p->keys.pool->is_disk_full ? -ENOSPC : get_fd(seg, file, DISK_CREATE);
-
-	p->keys.has_files = true;
-	return fd < 0 ? fd : disk_write(p->disk, fd, buf, len, pos);
-}
-
-int key_manifest_read(struct segment *seg, struct key_manifest *ret)
-{
-	uint8_t bytes[KEY_MANIFEST_LEN];
-
-	if (!seg->plog->keys.has_files || get_fd(seg, KEY_FILE_MAIN, 0) == -ENOENT)
-		return -ENOENT;
-	return key_read(seg, KEY_FILE_MAIN, bytes, sizeof(bytes), 0)
-		       ?: key_manifest_decode(bytes, seg->seed, ret);
-}
-
-int key_manifest_write(struct segment *seg, const struct key_manifest *m)
-{
-	uint8_t bytes[KEY_MANIFEST_LEN];
-
-	key_manifest_encode(m, seg->seed, bytes);
-	return key_write(seg, KEY_FILE_MAIN, bytes, sizeof(bytes), 0);
-}
-
-int segment_keys_cut(struct segment *seg, uint64_t meta_len, bool syncs)
-{
-	struct key_run runs[KEY_RUNS_MAX];
-	struct key_manifest m = { .runs = runs };
-	struct disk *d = seg->plog->disk;
-	const bool nowait = d->nowait;
-	int r;
-
-	d->nowait = false;
-	r = key_manifest_read(seg, &m);
-	d->nowait = nowait;
-	segment_keys_forget(seg);
-	plog_keys_wake(seg->plog);
-	if (r == -ENOENT || (!r && m.covered.meta_end <= meta_len))
-		return 0;
-	r = segment_keys_unlink(seg);
-	return r || !syncs ? r : disk_sync_dir(d, seg->plog->dir);
+		*ret_start = run->id.start;
+		r = key_run_read_head(run);
+		for (uint32_t n = 1; !r && n < run->head.block_cnt; n++)
+			r = key_run_read(run, &b, sizeof(b), (uint64_t)n * KEY_BLOCK_LEN)
+				    ?: key_block_check(&b, run->id.salt, n);
+		run_close(run);
+	}
+	return r;
 }

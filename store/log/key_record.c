@@ -1,21 +1,10 @@
 /*
  * Reads the record of an index entry. It reads only the record's span if that matches its hash.
  * Otherwise it decodes the whole batch, which also reports any corruption in the usual way.
+ *
+ * A reader of a prefix needs records in offset order, so it scans the log instead.
  */
 #include "store/log/key_impl.h"
-
-static int get_span(struct key_index *x, const struct key_entry *e, struct key_span *ret)
-{
-	uint8_t bytes[KEY_SPAN_LEN];
-
-	if (e->off >= x->stored.covered.end_off) {
-		*ret = x->table.spans[e->span];
-		return 0;
-	}
-	return key_read(x->seg, KEY_FILE_MAIN, bytes, sizeof(bytes),
-			(uint64_t)e->span * KEY_SPAN_LEN)
-		       ?: key_span_decode(bytes, x->stored.salt + e->span, ret);
-}
 
 /* Appends a part of a file to `out`, and adds its hash to *sum. */
 static int read_part(struct segment *seg, enum segment_file file, uint64_t pos, size_t len,
@@ -95,73 +84,140 @@ static int read_span(struct segment *seg, struct key_records *c)
 	return sum == s->hash ? decode_span(c, offset) : -EBADMSG;
 }
 
-static int read_batch(struct segment *seg, struct buf *meta, uint32_t meta_pos, int64_t offset,
-		      const struct batch **ret)
+/* Returns the record as a batch of one. */
+static const struct batch *single(struct key_scratch *s, const struct batch_head *head,
+				  const struct record *rec)
 {
-	struct meta_scan scan;
-	struct batch_head h;
-	int r;
-
-	meta_scan_init(&scan, seg, meta, meta_pos, seg->meta_len);
-	scan.strict = true;
-	r = meta_scan_next(&scan, &h);
-	if (r > 0 && !format_is_skip(&h))
-		return segment_decode(&scan, &h, ret);
-	/* An ordinary read shows whether the log or the index is wrong. */
-	if (r >= 0 || r == -EBADMSG)
-		r = plog_batch(seg->plog, offset, ret);
-	return !r || r == -ENODATA ? -EBADMSG : r;
-}
-
-/* Loads the entry's span into the scratch memory, or else sets *ret to its batch. */
-static int load_records(struct key_index *x, const struct key_entry *e, const struct batch **ret)
-{
-	struct key_scratch *s = key_pool_of(x)->scratch;
-	struct key_records *c = &s->records;
-	int r;
-
-	if (c->owner == x && e->off - c->span.off < c->span.cnt)
-		return 0;
-	*ret = segment_cached_offset(x->seg, x->seg->base_offset + e->off);
-	if (*ret)
-		return 0;
-	c->owner = NULL;
-	r = segment_load(x->seg) ?: get_span(x, e, &c->span);
-	if (r)
-		return r;
-	r = e->off - c->span.off < c->span.cnt ? read_span(x->seg, c) : -EBADMSG;
-	if (!r)
-		c->owner = x;
-	if (r != -EBADMSG && r != -EIO)
-		return r;
-	return read_batch(x->seg, &s->meta, c->span.meta_pos, x->seg->base_offset + e->off, ret);
-}
-
-int key_record_read(struct key_index *x, const struct key_entry *e, const struct batch **ret)
-{
-	struct key_scratch *s = key_pool_of(x)->scratch;
-	const int64_t offset = x->seg->base_offset + e->off;
 	struct batch_head *h = &s->result.head;
-	const struct batch *b = NULL;
-	const struct record *rec;
-	int r = load_records(x, e, &b);
 
-	if (r)
-		return r;
-	*h = b ? b->head : s->records.head;
-	if (offset < h->base_offset || offset - h->base_offset >= h->cnt)
-		return -EBADMSG;
-	rec = b ? &b->recs[offset - h->base_offset]
-		: &s->records.recs[e->off - s->records.span.off];
-	if (rec->key_len == RECORD_NULL || key_hash(x->seg, rec->key, rec->key_len) != e->hash)
-		return -EBADMSG;
-	h->base_offset = offset;
+	*h = *head;
+	h->base_offset = rec->offset;
 	h->cnt = 1;
 	h->base_ts_ms = h->max_ts_ms = rec->timestamp_ms;
 	plog_value_positions(h, rec, s->value_pos);
 	h->plain_len = s->value_pos[1];
 	s->result.recs = rec;
 	s->result.value_pos = s->value_pos;
-	*ret = &s->result;
+	return &s->result;
+}
+
+static struct segment *segment_of(const struct plog *p, int64_t offset)
+{
+	return p->seg_cnt && offset >= p->segs[0]->base_offset
+		       ? p->segs[plog_seg_of_offset(p, offset)]
+		       : NULL;
+}
+
+const struct batch *key_record_cached(struct plog *p, int64_t offset)
+{
+	struct key_scratch *s = p->keys.pool->scratch;
+	const struct key_records *c = &s->records;
+	const struct segment *seg = segment_of(p, offset);
+	const struct batch *b;
+
+	if (!seg || !seg->loaded)
+		return NULL;
+	if (c->seed && c->seed == seg->seed && (uint64_t)(offset - c->offset) < c->span.cnt)
+		return single(s, &c->head, &c->recs[offset - c->offset]);
+	b = segment_cached_offset(seg, offset);
+	return b && (uint64_t)(offset - b->head.base_offset) < b->head.cnt
+		       ? single(s, &b->head, &b->recs[offset - b->head.base_offset])
+		       : NULL;
+}
+
+static int read_batch(struct segment *seg, uint32_t meta_pos, const struct batch **ret)
+{
+	struct meta_scan scan;
+	struct batch_head h;
+	int r;
+
+	meta_scan_init(&scan, seg, &seg->plog->keys.pool->scratch->meta, meta_pos, seg->meta_len);
+	scan.strict = true;
+	r = meta_scan_next(&scan, &h);
+	if (r > 0 && !format_is_skip(&h))
+		return segment_decode(&scan, &h, ret);
+	return r < 0 ? r : -EBADMSG;
+}
+
+int key_record_read(struct plog *p, int64_t offset, const uint8_t *span, bool *ret_is_span_valid,
+		    const struct batch **ret)
+{
+	struct key_scratch *s = p->keys.pool->scratch;
+	struct segment *seg = segment_of(p, offset);
+	struct key_records *c = &s->records;
+	const struct batch *b = NULL;
+	int r = seg ? segment_load(seg) : 0;
+
+	if (r)
+		return r;
+	c->seed = 0;
+	*ret_is_span_valid = seg && !key_span_decode(span, seg->seed, &c->span);
+	r = -EBADMSG;
+	if (*ret_is_span_valid) {
+		c->offset = seg->base_offset + c->span.off;
+		if ((uint64_t)(offset - c->offset) < c->span.cnt)
+			r = read_span(seg, c);
+		if (!r) {
+			c->seed = seg->seed;
+			*ret = single(s, &c->head, &c->recs[offset - c->offset]);
+			return 0;
+		}
+		if (r == -EBADMSG || r == -EIO)
+			r = read_batch(seg, c->span.meta_pos, &b);
+	}
+	/* An ordinary read shows whether the log or the index is wrong. */
+	if (r == -EBADMSG)
+		r = plog_batch(p, offset, &b);
+	if (r)
+		return r == -ENODATA ? -ENOENT : r;
+	if ((uint64_t)(offset - b->head.base_offset) >= b->head.cnt)
+		return -ENOENT;
+	*ret = single(s, &b->head, &b->recs[offset - b->head.base_offset]);
 	return 0;
+}
+
+/* Advances *at to the first match in the batch, or to `end`. */
+static const struct record *find_prefix(const struct batch *b, struct record_key prefix,
+					int64_t *at, int64_t end)
+{
+	if (b->head.attr & (BATCH_PLAIN | BATCH_CONTROL))
+		*at = end;
+	for (*at = MAX(*at, MIN(b->head.base_offset, end)); *at < end; ++*at) {
+		const struct record *rec = &b->recs[*at - b->head.base_offset];
+
+		if (rec->key_len != RECORD_NULL &&
+		    record_key_has_prefix((struct record_key){ rec->key, rec->key_len }, prefix))
+			return rec;
+	}
+	return NULL;
+}
+
+int plog_key_scan(struct plog *p, struct record_key prefix, int64_t *at, int64_t stop,
+		  const struct batch **ret)
+{
+	struct key_pool *pool = p->keys.pool;
+	const int64_t from = *at;
+	int r = pool && p->config.key_index ? key_index_open(p) : -EOPNOTSUPP;
+
+	for (uint64_t work = 0; !r && *at < stop;) {
+		const int64_t before = *at;
+		const struct record *rec;
+		const struct batch *b;
+
+		r = work < pool->slice_work ? plog_batch(p, *at, &b) : -EINPROGRESS;
+		if (r)
+			break;
+		rec = find_prefix(b, prefix, at, MIN(b->head.base_offset + b->head.cnt, stop));
+		p->cache->work += 1 + (uint64_t)MIN(*at - before, (int64_t)b->head.cnt) / 16;
+		if (rec) {
+			*ret = single(pool->scratch, &b->head, rec);
+			return 0;
+		}
+		work += 16 + b->head.cnt + b->head.plain_len / 128;
+	}
+	/* The progress is reported before an error, so that a retry does not start again. */
+	if (r && r != -ENODATA)
+		return *at > from ? -EINPROGRESS : r;
+	*at = MAX(*at, stop);
+	return -ENODATA;
 }

@@ -1,179 +1,226 @@
-/* Collects the keys of batches in a segment's table, and writes full tables as sorted runs. */
+/* Collects the keys of batches in a table, searches it, and writes it as a run when it is full. */
 #include "store/log/key_impl.h"
 
 /* A span ends with the record that reaches this length. */
 #define SPAN_BYTES (4U * KIB)
 /* A table covers at most this much of the log, which must be read again after a crash. */
 #define TABLE_LOG_BYTES ((uint64_t)64 * MIB)
-#define RADIX_BITS 11U
-#define RADIX (1U << RADIX_BITS)
+/* What opening another segment adds to that. */
+#define SEGMENT_LOG_BYTES (64U * KIB)
+/* This bounds the pause for sorting and writing long keys. */
+#define TABLE_NAME_BYTES ((size_t)2 * MIB)
+/* The width of key_row.span allows far more than a table and a batch can have. */
+#define SPAN_CNT_MAX (1U << 20)
+
+struct record_key key_name_of(struct record_key key, uint8_t room[KEY_NAME_MAX])
+{
+	uint64_t digest[2];
+
+	if (key.len <= KEY_NAME_PLAIN_MAX)
+		return key;
+	hash_xxh3_128(key.data, key.len, 0, digest);
+	memcpy(room, key.data, KEY_NAME_PLAIN_MAX);
+	memcpy(room + KEY_NAME_PLAIN_MAX, digest, sizeof(digest));
+	return (struct record_key){ room, KEY_NAME_MAX };
+}
+
+static void charge(struct key_table *t)
+{
+	struct key_pool *pool = key_pool_of(t->index);
+
+	pool->bytes -= t->charged;
+	t->charged = t->cap * sizeof(*t->rows) + t->names.cap + t->spans.cap + t->order.cap;
+	pool->bytes += t->charged;
+	list_set(&pool->tables, &t->link, t->charged);
+}
+
+void key_table_drop(struct key_table *t)
+{
+	if (t->charged)
+		key_pool_of(t->index)->bytes -= t->charged;
+	list_remove(&t->link);
+	free(t->rows);
+	buf_fini(&t->names);
+	buf_fini(&t->spans);
+	buf_fini(&t->order);
+	*t = (struct key_table){ .index = t->index, .start = t->start, .end = t->start };
+	list_init(&t->link);
+}
+
+/* ---- Searching ---- */
+
+static bool is_before(const struct key_table *t, uint32_t idx, struct record_key name,
+		      int64_t offset)
+{
+	return key_entry_is_before(key_table_entry(t, key_table_order(t)[idx]), name, offset);
+}
+
+int key_table_find(struct key_table *t, struct record_key name, int64_t offset, bool is_backward,
+		   struct key_entry *ret)
+{
+	uint32_t low = 0, high = t->cnt;
+
+	if (t->order.len < t->cnt * sizeof(uint32_t)) {
+		const int r = key_table_sort(t);
+
+		charge(t);
+		if (r)
+			return r;
+	}
+	/* A listing continues at or just after the place of the last search. */
+	if (!t->hint || is_before(t, t->hint - 1, name, offset)) {
+		for (low = t->hint; low < MIN(high, t->hint + 2); low++)
+			if (!is_before(t, low, name, offset))
+				break;
+		high = low < t->hint + 2 ? low : high;
+	}
+	t->hint = ARRAY_SEARCH(i, low, high, is_before(t, i, name, offset));
+	if (t->hint == (is_backward ? 0 : t->cnt))
+		return 0;
+	*ret = key_table_entry(t, key_table_order(t)[t->hint - is_backward]);
+	return 1;
+}
 
 /* ---- Writing a run ---- */
 
-/* A stable radix sort by hash. It leaves v unchanged, because the write may fail. */
-static void sort_entries(const struct key_entry *v, uint32_t cnt, uint32_t first_span,
-			 struct key_entry *tmp, struct key_entry *ret)
+static int write_run(struct key_table *t, struct key_writer *w)
 {
-	uint32_t next[3][RADIX] = { 0 };
+	int r = key_writer_begin(w, t->index, t->start, t->end) ?: key_table_sort(t);
 
-	for (uint32_t i = 0; i < cnt; i++) {
-		next[0][v[i].hash % RADIX]++;
-		next[1][v[i].hash / RADIX % RADIX]++;
-		next[2][v[i].hash / RADIX / RADIX]++;
+	charge(t);
+	for (uint32_t i = 0; !r && i < t->cnt; i++) {
+		const struct key_entry e = key_table_entry(t, key_table_order(t)[i]);
+
+		r = key_writer_put(w, &e);
 	}
-	for (unsigned pass = 0; pass < 3; pass++) {
-		struct key_entry *to = pass == 1 ? tmp : ret;
-
-		for (uint32_t i = 0, sum = 0; i < RADIX; i++) {
-			sum += next[pass][i];
-			next[pass][i] = sum - next[pass][i];
-		}
-		for (uint32_t i = 0; i < cnt; i++) {
-			struct key_entry *e =
-				to + next[pass][(v[i].hash >> pass * RADIX_BITS) % RADIX]++;
-
-			*e = v[i];
-			e->span = v[i].span + first_span;
-		}
-		first_span = 0;
-		v = to;
-	}
+	if (!r)
+		r = key_writer_end_tree(w);
+	if (!r)
+		r = key_writer_put_spans(w, t->spans.data, (uint32_t)(t->spans.len / KEY_SPAN_LEN));
+	return r ?: key_writer_finish(w, &t->covered);
 }
 
-/* Writes the table's spans and entries, and adds them to m. */
-static int write_run(struct key_index *x, struct key_manifest *m)
+int key_table_flush(struct key_table *t)
 {
-	const struct key_table *t = &x->table;
-	const size_t spans_len = (size_t)t->span_cnt * KEY_SPAN_LEN, len = key_run_len(t->cnt);
-	const uint64_t first = (m->len[KEY_FILE_MAIN] + KEY_SPAN_LEN - 1) / KEY_SPAN_LEN;
+	struct key_index *x = t->index;
 	struct key_scratch *s = key_pool_of(x)->scratch;
-	struct key_run run = { .cnt = t->cnt,
-			       .end_off = x->covered.end_off,
-			       .file = KEY_FILE_RUNS };
-	struct segment *seg = x->seg;
+	const uint32_t idx = key_index_find(x, t->start);
+	const struct key_place last = t->covered.last;
 	int r;
 
-	buf_reset(&s->out);
-	buf_reset(&s->sorted);
-	if (buf_reserve(&s->out, MAX(spans_len, len)) || buf_reserve(&s->sorted, len))
-		return -ENOMEM;
-	for (size_t i = 0; i < t->span_cnt; i++)
-		key_span_encode(&t->spans[i], m->salt + first + i, s->out.data + i * KEY_SPAN_LEN);
-	r = key_write(seg, KEY_FILE_MAIN, s->out.data, spans_len, first * KEY_SPAN_LEN)
-		    ?: disk_random(seg->plog->disk, &run.salt, sizeof(run.salt));
-	if (r)
-		return r;
-	m->len[KEY_FILE_MAIN] = first * KEY_SPAN_LEN + spans_len;
-	if (!m->run_cnt && seg != plog_active(seg->plog) && x->covered.meta_end == seg->meta_len)
-		run.file = KEY_FILE_MAIN;
-	run.pos = m->len[run.file];
-	m->len[run.file] += len;
-	m->runs[m->run_cnt++] = run;
-	sort_entries(t->entries, t->cnt, (uint32_t)first, (void *)s->out.data,
-		     (void *)s->sorted.data);
-	key_blocks_encode(&run, 0, (void *)s->sorted.data, t->cnt, s->out.data);
-	return key_write(seg, run.file, s->out.data, len, run.pos);
-}
-
-int key_table_flush(struct key_index *x)
-{
-	struct segment *seg = x->seg;
-	struct key_manifest m;
-	int r = 0;
-
-	if (x->covered.meta_end == x->stored.covered.meta_end)
+	if (t->start == t->end)
 		return 0;
-	plog_keys_wake(seg->plog);
-	if (x->stored.run_cnt == KEY_RUNS_MAX)
-		return -EBUSY;
-	if (ARRAY_RESERVE(x->stored.runs, x->stored.run_cnt, x->run_cap, 1))
+	plog_keys_wake(x->plog);
+	if (!s->writer)
+		s->writer = malloc(sizeof(*s->writer));
+	if (!s->writer || key_index_reserve(x))
 		return -ENOMEM;
-	m = x->stored;
-	m.covered = x->covered;
-	if (!m.len[KEY_FILE_MAIN]) {
-		m.len[KEY_FILE_MAIN] = KEY_MANIFEST_LEN;
-		r = key_unlink(seg, KEY_FILE_RUNS) ?: key_unlink(seg, KEY_FILE_MAIN);
-		if (!r)
-			r = disk_random(seg->plog->disk, &m.salt, sizeof(m.salt));
-	}
-	if (!r && x->table.cnt)
-		r = write_run(x, &m);
-	if (!r)
-		r = key_manifest_write(seg, &m);
-	segment_keys_close(seg);
-	if (r)
+	r = write_run(t, s->writer);
+	if (r) {
+		key_run_delete(s->writer->run);
 		return r;
-	key_pool_of(x)->work += 1024 + x->table.cnt / 4;
-	x->stored = m;
-	key_table_drop(x);
+	}
+	key_pool_of(x)->work += 1024 + t->cnt / 2;
+	key_index_insert(x, idx, s->writer->run);
+	if (t == &x->patch) {
+		struct key_run *stale = x->runs[idx + 1];
+
+		ASSERT(stale->is_stale && stale->from <= t->start && t->end <= stale->id.end);
+		stale->from = t->end;
+		if (stale->from == stale->id.end)
+			key_index_remove(x, idx + 1);
+	}
+	t->start = t->end;
+	key_table_drop(t);
+	t->covered.last = last;
 	return 0;
 }
 
 /* Whether the table has reached this fraction of its limits. */
-static bool is_filled(const struct key_index *x, unsigned divisor)
+static bool is_filled(const struct key_table *t, unsigned divisor)
 {
-	const struct key_coverage *from = &x->stored.covered, *to = &x->covered;
-
-	return x->table.cnt >= key_pool_of(x)->table_entries / divisor ||
-	       (uint64_t)(to->meta_end - from->meta_end) + (to->data_end - from->data_end) >=
-		       TABLE_LOG_BYTES / divisor;
+	return t->cnt >= key_pool_of(t->index)->table_entries / divisor ||
+	       t->names.len >= TABLE_NAME_BYTES / divisor ||
+	       t->log_bytes >= TABLE_LOG_BYTES / divisor;
 }
 
 void plog_keys_flush(struct plog *p)
 {
-	for (uint32_t i = 0; i < p->seg_cnt; i++) {
-		struct key_index *x = p->segs[i]->keys;
+	struct key_index *x = p->keys.index;
 
-		/* A few reads rebuild a tiny table, and thousands of them would delay a shutdown.
-		 */
-		if (x && is_filled(x, 256) && key_table_flush(x))
-			return;
-	}
+	/* A few reads rebuild a tiny table, and thousands of them would delay a shutdown. */
+	if (x && p->keys.pool && is_filled(&x->tail, 256))
+		(void)!key_table_flush(&x->tail);
 }
 
-/* Afterward, the table and the pool are within their limits. */
-static int make_room(struct key_index *x)
+int key_table_make_room(struct key_table *t)
 {
-	struct key_pool *pool = key_pool_of(x);
-	int r = is_filled(x, 1) ? key_table_flush(x) : 0;
+	struct key_pool *pool = key_pool_of(t->index);
+	int r = is_filled(t, 1) ? key_table_flush(t) : 0;
 
 	while (!r && pool->bytes > pool->bytes_max) {
-		struct key_index *oldest = LIST_ENTRY(pool->tables.next, struct key_index, link);
+		struct key_table *oldest = LIST_ENTRY(pool->tables.next, struct key_table, link);
 
 		/* A table that cannot be written must not block the others for good. */
 		r = key_table_flush(oldest);
-		key_table_drop(oldest);
+		if (oldest->charged)
+			key_table_drop(oldest);
 	}
 	return r;
 }
 
 /* ---- Adding a batch ---- */
 
-/* The entry refers to the next span. */
-static inline int put_entry(struct key_index *x, uint32_t off, const void *key, uint32_t len)
-{
-	const struct plog *p = x->seg->plog;
-	struct key_table *t = &x->table;
+struct adder {
+	struct key_table *table;
+	const struct segment *seg;
+	const struct batch_head *head;
+	const uint8_t *desc, *data;
+	int64_t limit;
+	struct key_span span; /* in progress */
+	bool is_span_used;
+};
 
-	if (len == RECORD_NULL)
+static inline int put_row(struct adder *a, uint32_t off, struct record_key key, bool is_tombstone)
+{
+	const struct plog *p = a->seg->plog;
+	const int64_t offset = a->seg->base_offset + off;
+	struct key_table *t = a->table;
+	struct record_key name;
+
+	if (key.len == RECORD_NULL || offset < t->end || offset >= a->limit)
 		return 0;
 	if (p->config.partition_cnt > 1 &&
-	    hash_partition(key, len, p->config.partition_cnt) != p->partition)
-		x->covered.misplaced_end = off + 1;
-	if (ARRAY_RESERVE(t->entries, t->cnt, t->cap, 8))
+	    hash_partition(key.data, key.len, p->config.partition_cnt) != p->partition)
+		t->covered.misplaced_end = offset + 1;
+	/* key_sort.c reads whole words. */
+	if (ARRAY_RESERVE(t->rows, t->cnt, t->cap, 8) ||
+	    buf_reserve(&t->names, MIN(key.len, (size_t)KEY_NAME_MAX) + 16 + sizeof(uint64_t)))
 		return -ENOMEM;
-	t->entries[t->cnt++] = (struct key_entry){ off, key_hash(x->seg, key, len), t->span_cnt };
+	name = key_name_of(key, t->names.data + t->names.len);
+	if (name.len && name.data == key.data)
+		memcpy(t->names.data + t->names.len, name.data, name.len);
+	t->rows[t->cnt++] = (struct key_row){ offset, (uint32_t)t->names.len,
+					      t->spans.len / KEY_SPAN_LEN % SPAN_CNT_MAX,
+					      name.len & 0x7ff, is_tombstone };
+	t->names.len += name.len;
+	a->is_span_used = true;
 	return 0;
 }
 
-/* Stores the span if it has a key, and starts the next one in *s. */
-static int put_span(struct key_table *t, struct key_span *s)
+/* Stores the span if it has a key, and starts the next one. */
+static int put_span(struct adder *a)
 {
-	if (t->cnt && t->entries[t->cnt - 1].span == t->span_cnt) {
-		if (ARRAY_RESERVE(t->spans, t->span_cnt, t->span_cap, 2))
+	struct buf *spans = &a->table->spans;
+	struct key_span *s = &a->span;
+
+	if (a->is_span_used) {
+		if (spans->len / KEY_SPAN_LEN == SPAN_CNT_MAX || buf_reserve(spans, KEY_SPAN_LEN))
 			return -ENOMEM;
-		t->spans[t->span_cnt++] = *s;
+		key_span_encode(s, a->seg->seed, spans->data + spans->len);
+		spans->len += KEY_SPAN_LEN;
 	}
+	a->is_span_used = false;
 	s->off += s->cnt;
 	s->keys_pos += s->keys_len;
 	s->data_pos += s->data_len;
@@ -186,125 +233,131 @@ static bool span_is_full(const struct key_span *s)
 	return s->cnt == KEY_SPAN_RECORDS || s->keys_len + s->data_len >= SPAN_BYTES;
 }
 
-/* A batch with a record table. Without `data`, the hashes are wrong, so readers verify the batch.
- */
-static int add_listed(struct key_index *x, const struct batch_head *h, const uint8_t *desc,
-		      const uint8_t *data, struct key_span *s)
+/* A batch with a record table. Without data, the hashes are wrong, so readers verify the batch. */
+static int add_listed(struct adder *a, uint64_t head_hash)
 {
-	const uint64_t head_hash = hash_xxh3(desc, FORMAT_BATCH_LEN);
-	const uint8_t *row = desc + FORMAT_BATCH_LEN;
+	const uint8_t *desc = a->desc, *row = desc + FORMAT_BATCH_LEN;
+	struct key_span *s = &a->span;
 	int r = 0;
 
-	s->keys_pos = FORMAT_BATCH_LEN + h->table_len;
-	for (uint32_t i = 0; !r && i < h->cnt; i++) {
-		uint32_t value_len = le32_load(row), key_len = le32_load(row + 4);
+	s->keys_pos = FORMAT_BATCH_LEN + a->head->table_len;
+	for (uint32_t i = 0; !r && i < a->head->cnt; i++) {
+		const uint32_t value_len = le32_load(row), key_len = le32_load(row + 4);
+		const struct record_key key = { desc + s->keys_pos + s->keys_len, key_len };
 		size_t rows_len;
 
-		r = put_entry(x, s->off + s->cnt++, desc + s->keys_pos + s->keys_len, key_len);
+		r = put_row(a, s->off + s->cnt++, key, value_len == RECORD_NULL);
 		s->keys_len += (key_len == RECORD_NULL ? 0 : key_len) + le32_load(row + 8);
 		s->data_len += (value_len == RECORD_NULL ? 0 : value_len) + 1;
 		row += FORMAT_ENTRY_LEN;
-		if (r || (i + 1 < h->cnt && !span_is_full(s)))
+		if (r || (i + 1 < a->head->cnt && !span_is_full(s)))
 			continue;
 		rows_len = (size_t)s->cnt * FORMAT_ENTRY_LEN;
-		if (data)
+		if (a->data)
 			s->hash = head_hash + hash_xxh3(row - rows_len, rows_len) +
 				  hash_xxh3(desc + s->keys_pos, s->keys_len) +
-				  hash_xxh3(data + s->data_pos, s->data_len);
-		r = put_span(&x->table, s);
+				  hash_xxh3(a->data + s->data_pos, s->data_len);
+		r = put_span(a);
 	}
 	return r;
 }
 
-static int add_bare(struct key_index *x, const struct batch_head *h, const uint8_t *desc,
-		    const uint8_t *data, struct key_span *s)
+static int add_bare(struct adder *a, uint64_t head_hash)
 {
-	const uint64_t head_hash = hash_xxh3(desc, FORMAT_BATCH_LEN);
-	struct cursor in = { .data = data, .len = h->data_len, .pos = RECORD_WIRE_HEAD_LEN };
+	struct cursor in = { .data = a->data,
+			     .len = a->head->data_len,
+			     .pos = RECORD_WIRE_HEAD_LEN };
+	struct key_span *s = &a->span;
 	struct wire_batch b;
 	const char *why;
-	int r = wire_get_unpacked(data, h->data_len, &b, &why);
+	int r = wire_get_unpacked(a->data, a->head->data_len, &b, &why);
 
 	if (r)
 		return r;
 	s->base_ts_ms = b.base_ts_ms;
 	s->data_pos = RECORD_WIRE_HEAD_LEN;
-	for (uint32_t i = 0; !r && i < h->cnt; i++) {
+	for (uint32_t i = 0; !r && i < a->head->cnt; i++) {
+		bool is_tombstone = false;
 		uint32_t key_len;
-		const uint8_t *key = wire_get_key(&in, &key_len);
+		const uint8_t *key = wire_get_key(&in, &key_len, &is_tombstone);
 
-		r = in.err ?: put_entry(x, s->off + s->cnt++, key, key_len);
+		r = in.err
+			    ?: put_row(a, s->off + s->cnt++, (struct record_key){ key, key_len },
+				       is_tombstone);
 		s->data_len = (uint32_t)in.pos - s->data_pos;
-		if (r || (i + 1 < h->cnt && !span_is_full(s)))
+		if (r || (i + 1 < a->head->cnt && !span_is_full(s)))
 			continue;
-		s->hash = head_hash + hash_xxh3(data + s->data_pos, s->data_len);
-		r = put_span(&x->table, s);
+		s->hash = head_hash + hash_xxh3(a->data + s->data_pos, s->data_len);
+		r = put_span(a);
 	}
 	return r;
 }
 
-static int add_compressed(struct key_index *x, const struct batch_head *h, const uint8_t *data,
-			  struct key_span *s)
+static int add_compressed(struct adder *a)
 {
-	struct expansion *e = &key_pool_of(x)->scratch->expansion;
-	int r = compressed_decode(e, h, data);
+	struct expansion *e = &key_pool_of(a->table->index)->scratch->expansion;
+	int r = compressed_decode(e, a->head, a->data);
 
-	for (uint32_t i = 0; !r && i < h->cnt; i++)
-		r = put_entry(x, s->off + i, e->recs[i].key, e->recs[i].key_len);
-	return r ?: put_span(&x->table, s);
+	for (uint32_t i = 0; !r && i < a->head->cnt; i++) {
+		const struct record *rec = &e->recs[i];
+
+		r = put_row(a, a->span.off + i, (struct record_key){ rec->key, rec->key_len },
+			    rec->value_len == RECORD_NULL);
+	}
+	return r ?: put_span(a);
 }
 
-static int add_records(struct key_index *x, const struct batch_head *h, const uint8_t *desc,
-		       const uint8_t *data)
+/* Fails with -EBADMSG if the keys are unreadable. */
+static int add_records(struct adder *a, uint64_t head_hash)
 {
-	struct key_span s = { .off = (uint32_t)(h->base_offset - x->seg->base_offset),
-			      .meta_pos = (uint32_t)h->meta_pos };
+	const struct batch_head *h = a->head;
 
 	if (h->attr & (BATCH_PLAIN | BATCH_SKIP | BATCH_CONTROL))
 		return 0;
-	key_pool_of(x)->work += h->cnt + format_expanded_len(h) / 128;
+	key_pool_of(a->table->index)->work += h->cnt + format_expanded_len(h) / 128;
 	if (!(h->attr & BATCH_COMPRESSED))
-		return add_listed(x, h, desc, data, &s);
-	if (!data)
+		return add_listed(a, head_hash);
+	if (!a->data)
 		return -EBADMSG;
-	return h->codec ? add_compressed(x, h, data, &s) : add_bare(x, h, desc, data, &s);
+	return h->codec ? add_compressed(a) : add_bare(a, head_hash);
 }
 
-static void charge(struct key_index *x)
+int key_table_add(struct key_table *t, const struct segment *seg, const struct batch_head *h,
+		  const uint8_t *desc, const uint8_t *data, int64_t limit)
 {
-	struct key_pool *pool = key_pool_of(x);
-	struct key_table *t = &x->table;
+	const uint64_t head_hash = hash_xxh3(desc, FORMAT_BATCH_LEN);
+	const int64_t end = MIN(h->base_offset + h->cnt, limit);
+	const size_t names_len = t->names.len, spans_len = t->spans.len;
+	const uint32_t cnt = t->cnt;
+	struct adder a = { t,
+			   seg,
+			   h,
+			   desc,
+			   data,
+			   limit,
+			   .span = { .off = (uint32_t)(h->base_offset - seg->base_offset),
+				     .meta_pos = (uint32_t)h->meta_pos } };
+	const int r = end > t->end ? add_records(&a, head_hash) : 0;
 
-	pool->bytes -= t->charged;
-	t->charged = t->cap * sizeof(*t->entries) + t->span_cap * sizeof(*t->spans);
-	pool->bytes += t->charged;
-	if (t->charged && list_is_empty(&x->link))
-		list_put(&pool->tables, &x->link);
-}
-
-int key_table_add(struct key_index *x, const struct batch_head *h, const uint8_t *desc,
-		  const uint8_t *data)
-{
-	int r = make_room(x);
-	const uint32_t cnt = x->table.cnt, span_cnt = x->table.span_cnt;
-
-	if (r)
-		return r;
-	PRE(h->meta_pos == x->covered.meta_end);
-	key_pool_of(x)->work += 8;
-	r = add_records(x, h, desc, data);
-	charge(x);
+	charge(t);
 	if (r) {
-		x->table.cnt = cnt;
-		x->table.span_cnt = span_cnt;
-		return r == -EBADMSG ? -EILSEQ : r;
+		t->cnt = cnt;
+		t->names.len = names_len;
+		t->spans.len = spans_len;
+		t->names.err = t->spans.err = 0;
 	}
-	key_index_report_misplaced(x);
-	x->covered.meta_end += h->total_len;
-	x->covered.data_end = (uint32_t)h->data_pos + h->data_len;
-	x->covered.end_off = (uint32_t)(h->base_offset - x->seg->base_offset) + h->cnt;
-	x->covered.last_pos = (uint32_t)h->meta_pos;
-	x->covered.last_hash = hash_xxh3(desc, FORMAT_BATCH_LEN);
+	if (r && r != -EBADMSG)
+		return r;
+	if (r)
+		key_add_unknown(&t->covered, MAX(h->base_offset, t->end), end);
+	key_pool_of(t->index)->work += 8;
+	key_index_report_misplaced(t->index, &t->covered);
+	if (end > t->end)
+		t->log_bytes += h->total_len + (h->attr & BATCH_PLAIN ? 0 : h->data_len) +
+				(t->covered.last.seed == seg->seed ? 0 : SEGMENT_LOG_BYTES);
+	t->covered.last =
+		(struct key_place){ h->base_offset, seg->seed, head_hash, (uint32_t)h->meta_pos };
+	t->end = MAX(t->end, end);
 	return 0;
 }
 
@@ -312,13 +365,16 @@ void segment_keys_append(struct segment *seg, const struct batch_head *h, const 
 			 const uint8_t *data)
 {
 	struct plog *p = seg->plog;
-	int r = 0;
+	struct key_index *x;
+	uint32_t run_cnt;
 
 	if (!p->config.key_index || !p->keys.pool)
 		return;
-	if (!seg->keys && h->meta_pos == FORMAT_HEAD_LEN)
-		r = key_index_new(seg, NULL);
-	if (r || !seg->keys || seg->keys->covered.meta_end != h->meta_pos ||
-	    key_table_add(seg->keys, h, desc, data))
+	x = key_index_open(p) ? NULL : p->keys.index;
+	run_cnt = x ? x->run_cnt : 0;
+	if (!x || !x->is_loaded || key_index_align(x) || x->tail.end != h->base_offset ||
+	    key_table_make_room(&x->tail) || key_table_add(&x->tail, seg, h, desc, data, INT64_MAX))
 		plog_keys_wake(p);
+	else if (x->run_cnt > run_cnt)
+		key_merge_assist(x);
 }

@@ -344,7 +344,6 @@ int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms)
 	p->tail_missing = false;
 	r = plog_put_segment(p, seg);
 	POST(!r);
-	plog_keys_wake(p);
 	return 0;
 }
 

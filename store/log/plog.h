@@ -117,12 +117,12 @@ struct plog_producer {
 
 /* A log's part of key_index.h. */
 struct plog_keys {
-	struct key_pool *pool; /* borrowed; NULL: the log has no index */
-	struct list link;      /* in the pool's `queue` or `failed` */
-	int64_t removed_end;   /* the files of the segments before it have been removed */
+	struct key_pool *pool;	 /* borrowed; NULL: the index is not maintained */
+	struct key_index *index; /* owned; NULL until it is needed */
+	struct list link;	 /* in the pool's `queue`, `failed` or `resting` */
 	int logged_err;
-	bool has_files; /* the directory may have index files */
-	bool is_used;	/* there may be an index, in memory or in files */
+	bool has_files;	 /* the directory may have index files */
+	bool is_resting; /* it may be in `resting` */
 	bool is_building;
 	bool is_awaited; /* a lookup has failed with -EBUSY */
 };

@@ -26,8 +26,6 @@ static uint32_t idx_of(const struct plog *p, const struct segment *seg)
 
 void plog_retire(struct plog *p, struct segment *seg, uint64_t end_pos)
 {
-	segment_keys_forget(seg);
-	plog_keys_wake(p);
 	seg->leaving = true;
 	seg->gone_end_pos = end_pos;
 	if (seg->refs > 1)
@@ -35,13 +33,13 @@ void plog_retire(struct plog *p, struct segment *seg, uint64_t end_pos)
 	segment_unref(seg);
 }
 
-void plog_replace_segment(struct plog *p, struct segment *old, struct segment *seg)
+void plog_replace_segment(struct plog *p, struct segment *old, struct segment *seg,
+			  bool only_removes)
 {
 	uint32_t idx = idx_of(p, old);
 
 	PRE(idx + 1 < p->seg_cnt && seg->generation > old->generation);
-	/* Files that remain have the old seed, so they are discarded when they are loaded. */
-	(void)!segment_keys_unlink(old);
+	plog_keys_on_rewrite(p, idx, only_removes);
 	p->segs[idx] = seg;
 	seg->is_marked = old->is_marked;
 	p->rewrite_cnt++;
@@ -55,6 +53,7 @@ void plog_remove_empty(struct plog *p, struct segment *seg)
 	int r;
 
 	PRE(idx && seg->generation && p->segs[idx - 1]->generation && !seg->data_len);
+	plog_keys_on_rewrite(p, idx, true);
 	p->seg_cnt--;
 	memmove(p->segs + idx, p->segs + idx + 1, (p->seg_cnt - idx) * sizeof(struct segment *));
 	/* What cannot be removed now holds nothing, and the next start tries again. */
@@ -206,7 +205,7 @@ int plog_finish_cleaning(struct plog *p)
 
 int plog_settle_lone_data(struct plog *p, int64_t base, bool *ret_settled)
 {
-	struct segment seg = { .plog = p, .base_offset = base, .key_fd = { -1, -1 } };
+	struct segment seg = { .plog = p, .base_offset = base };
 	struct segment *prev = p->seg_cnt ? p->segs[plog_seg_of_offset(p, base)] : NULL;
 	char path[SEGMENT_PATH_MAX];
 	struct disk_stat st = { 0 };

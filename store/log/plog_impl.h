@@ -169,7 +169,8 @@ MUST_CHECK int plog_last_before(struct plog *p, uint32_t idx, int64_t offset,
 /* The log's reference is gone; whoever else refers to it reads on, up to end_pos. */
 void plog_retire(struct plog *p, struct segment *seg, uint64_t end_pos);
 /* plog_clean.c: seg takes the place of old, which is sealed and of an earlier generation. */
-void plog_replace_segment(struct plog *p, struct segment *old, struct segment *seg);
+void plog_replace_segment(struct plog *p, struct segment *old, struct segment *seg,
+			  bool only_removes);
 /* Removes a cleaned segment in which nothing stayed, behind another cleaned one. */
 void plog_remove_empty(struct plog *p, struct segment *seg);
 /* Finishes or forgets what a stop left of cleaning. */

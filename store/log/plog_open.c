@@ -488,9 +488,7 @@ static int recover_segment(struct recovery *r, const struct names *n, uint32_t i
 			return rc;
 	}
 	is_torn = r->meta_size != r->meta_end || r->data_size != r->data_end;
-	rc = segment_keys_cut(seg, r->meta_end, true);
-	if (!rc && files_of(n, seg->base_offset) & HAS_INDEXES)
-		rc = segment_unlink_index(seg);
+	rc = files_of(n, seg->base_offset) & HAS_INDEXES ? segment_unlink_index(seg) : 0;
 	if (rc)
 		return rc;
 	if (is_torn) {
@@ -780,7 +778,7 @@ int plog_open(struct plog *p, int64_t start_offset, uint64_t start_pos,
 	p->disk->nowait = false;
 	p->start_offset = start_offset;
 	p->start_pos = start_pos;
-	rc = open_again(p, &names, &r, clean);
+	rc = open_again(p, &names, &r, clean) ?: plog_keys_cut(p, p->next_offset, true);
 	p->disk->nowait = nowait;
 	free(names.v);
 	if (rc) {

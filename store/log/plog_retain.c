@@ -317,6 +317,7 @@ int plog_raise_start(struct plog *p, int64_t offset, uint64_t pos)
 	PRE(pos >= p->start_pos && pos <= p->end_pos);
 	p->start_offset = offset;
 	p->start_pos = pos;
+	plog_keys_wake(p);
 	while (p->seg_cnt > 1 && p->segs[1]->base_offset <= offset) {
 		uint64_t end_pos = pos;
 		int r2;
@@ -367,6 +368,7 @@ unsigned plog_close_idle(struct plog *p)
 		segment_close(seg, false);
 		cnt += (unsigned)(open - (seg->meta_fd >= 0) - (seg->data_fd >= 0));
 	}
+	plog_keys_close(p);
 	if (!plog_owes(p)) {
 		hash_run_free(p->debt_hash);
 		p->debt_hash = NULL;
@@ -378,14 +380,11 @@ unsigned plog_close_idle(struct plog *p)
 
 unsigned plog_relieve(struct plog *p)
 {
-	unsigned cnt = 0;
+	unsigned cnt = plog_keys_close(p);
 
 	for (uint32_t i = 0; i < p->seg_cnt; i++) {
 		struct segment *seg = p->segs[i];
 		int open = (seg->meta_fd >= 0) + (seg->data_fd >= 0);
-
-		cnt += (unsigned)((seg->key_fd[0] >= 0) + (seg->key_fd[1] >= 0));
-		segment_keys_close(seg);
 
 		if (!open || seg->refs - seg->readers > 1 || segment_is_in_hand(seg) ||
 		    (p->undo_owed && seg == plog_active(p)))

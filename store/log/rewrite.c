@@ -202,7 +202,7 @@ int rewrite_replace(struct rewrite *w, struct segment **seg)
 	if (r)
 		return r;
 	segment_ref(n);
-	plog_replace_segment(w->p, old, n);
+	plog_replace_segment(w->p, old, n, w->only_removes);
 	w->seg = NULL;
 	segment_unref(old);
 	*seg = n;

@@ -31,6 +31,7 @@ struct rewrite {
 	struct segment_head head; /* of the new segment */
 	struct clean_out out;
 	uint64_t meta_done, data_done; /* written so far */
+	bool only_removes;	       /* the new segment has no record that the old one lacks */
 };
 
 void rewrite_init(struct rewrite *w, struct plog *p);

@@ -21,7 +21,6 @@ struct segment *segment_new(struct plog *p, int64_t base_offset)
 	seg->base_offset = base_offset;
 	seg->refs = 1;
 	seg->meta_fd = seg->data_fd = seg->index_fd[0] = seg->index_fd[1] = -1;
-	seg->key_fd[0] = seg->key_fd[1] = -1;
 	seg->head_synced = true;
 	index_init(&seg->index);
 	list_init(&seg->gone_link);
@@ -44,7 +43,6 @@ void segment_unref(struct segment *seg)
 	list_remove(&seg->gone_link);
 	segment_close(seg, true);
 	segment_index_drop(seg);
-	segment_keys_forget(seg);
 	free(seg->pack);
 	free(seg->data_name);
 	free(seg);
@@ -165,7 +163,6 @@ static void close_fd(struct segment *seg, int *fd)
 
 void segment_close(struct segment *seg, bool force)
 {
-	segment_keys_close(seg);
 	close_fd(seg, &seg->index_fd[0]);
 	close_fd(seg, &seg->index_fd[1]);
 	if (!force && seg->write_seq != seg->synced_seq)
@@ -507,7 +504,7 @@ int segment_unlink_index(struct segment *seg)
 int segment_unlink(struct segment *seg)
 {
 	bool is_packed = seg->is_packed;
-	int r = segment_keys_unlink(seg) ?: segment_unlink_index(seg);
+	int r = segment_unlink_index(seg);
 
 	/* What a cleaning has left behind of packed values must not outlive .data. */
 	if (!r)

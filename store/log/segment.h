@@ -96,11 +96,6 @@ struct segment {
 	 * base_pos); counts where it lies behind the granule's begin. */
 	uint64_t tail_meta, tail_plain;
 
-	struct key_index *keys;	 /* owned; NULL: not loaded */
-	int key_fd[2];		 /* of its files; -1: not open */
-	int key_err;		 /* why the background work could not complete it */
-	uint8_t key_discard_cnt; /* since the last lookup that ended */
-
 	struct list gone_link; /* in plog->gone */
 	uint64_t gone_end_pos; /* where it is gone: behind its last byte */
 };

@@ -1,6 +1,6 @@
 /* The key index in the model. Tiny limits make short logs flush, evict, merge and wait. */
 #include "lib/base/log.h"
-#include "store/log/key_file.h"
+#include "store/log/key_impl.h"
 #include "tests/lib/key_scan.h"
 #include "tests/sim/model_plog.h"
 
@@ -31,11 +31,13 @@ static bool step_keys(struct model *m)
 
 static void damage_index(struct model *m)
 {
-	char path[64];
+	const struct key_index *x = m->log.keys.index;
+	char path[16 + KEY_FILE_NAME_MAX] = "t-0/";
 	size_t len;
 
-	snprintf(path, sizeof(path), "t-0/%020" PRId64 "%s",
-		 m->log.segs[below(m, m->log.seg_cnt)]->base_offset, key_file_suffix(below(m, 2)));
+	if (!x || !x->run_cnt)
+		return;
+	key_file_name(&x->runs[below(m, x->run_cnt)]->id, true, path + strlen(path));
 	if (!simdisk_bytes(m->sd, path, &len) || !len)
 		return;
 	if (below(m, 4))
@@ -44,18 +46,70 @@ static void damage_index(struct model *m)
 		gave_up(m, disk_unlink(m->disk, path));
 }
 
+static void await_index(struct model *m, unsigned *steps)
+{
+	do {
+		CHECK(m, key_pool_has_work(&m->keys) && (*steps)++ < STEPS_MAX);
+	} while (!step_keys(m));
+}
+
 static int look_up(struct model *m, const struct key_query *q, struct key_found *ret)
 {
-	for (unsigned steps = 0;;) {
+	for (unsigned steps = 0;; await_index(m, &steps)) {
 		int r;
 
 		WARM(m, r, key_by_index(&m->log, q, ret));
 		if (r != -EBUSY)
 			return r;
-		do {
-			CHECK(m, key_pool_has_work(&m->keys) && steps++ < STEPS_MAX);
-		} while (!step_keys(m));
 	}
+}
+
+static int list(struct model *m, struct key_listing *l, struct key_listed *ret)
+{
+	for (unsigned steps = 0;;) {
+		int r;
+
+		WARM(m, r, key_list_step(&m->log, l, ret));
+		if (r == -EBUSY)
+			await_index(m, &steps);
+		else if (r != -EINPROGRESS)
+			return r;
+	}
+}
+
+/* The background work continues between the keys. */
+static void check_listing(struct model *m)
+{
+	const uint64_t failed_cnt = simdisk_failed_cnt(m->sd);
+	const bool has_failed = !list_is_empty(&m->keys.failed) || m->log.keys.logged_err;
+	uint8_t prefix[2];
+	struct key_listing l = { .prefix = { prefix, below(m, 3) } }, scan;
+	struct key_listed got, scanned;
+	int r, scan_err;
+
+	memset(prefix, (int)below(m, 3), sizeof(prefix));
+	l.wants_records = below(m, 2);
+	l.end = below(m, 2) ? INT64_MAX : below(m, m->cnt + 1);
+	scan = l;
+	do {
+		r = list(m, &l, &got);
+		if (r && r != -ENODATA) {
+			CHECK(m,
+			      m->stopping || has_failed || simdisk_failed_cnt(m->sd) > failed_cnt);
+			return;
+		}
+		m->disk->nowait = false;
+		while ((scan_err = key_list_by_scan(&m->log, &scan, &scanned)) == -EINPROGRESS)
+			;
+		m->disk->nowait = true;
+		if (scan_err != -ENODATA && gave_up(m, scan_err))
+			return;
+		CHECK_EQ(m, r, scan_err);
+		CHECK(m, r || !record_key_compare(l.after, scan.after));
+		CHECK(m, r || !memcmp(&got.found, &scanned.found, sizeof(got.found)));
+		if (!below(m, 4))
+			step_keys(m);
+	} while (!r);
 }
 
 static void check_lookup(struct model *m)
@@ -87,7 +141,7 @@ void do_keys(struct model *m)
 		m->log.config.key_index = m->config.key_index = !m->config.key_index;
 		plog_keys_wake(&m->log);
 	}
-	if (!below(m, 10) && m->log.seg_cnt)
+	if (!below(m, 10))
 		damage_index(m);
 	if (!below(m, 10))
 		plog_keys_flush(&m->log);
@@ -96,4 +150,6 @@ void do_keys(struct model *m)
 		step_keys(m);
 	if (m->config.key_index && below(m, 2))
 		check_lookup(m);
+	if (m->config.key_index && !below(m, 8))
+		check_listing(m);
 }

@@ -42,6 +42,7 @@
 	X(SPOOL, 12) /* A busy broker keeps recent appends in the file `spool` */ \
 	X(PURGED_END, 12) /* "A repair waits for the compaction of the other replica" */ \
 	X(QUIET_REPLICATION, 12) /* Replicas skip messages that no request waits for */ \
+	X(KEY_LISTING, 12) /* Remote reads list keys and follow prefixes */ \
 	X(ROAMING, 12) /* "A client keeps its members and leases when it reconnects" */ \
 	X(PRIVATE_LOGINS, 12) /* "`logins private`" */
 

@@ -9,7 +9,7 @@ RECORDS, KEYS = 200000, 1000
 
 
 def index_files():
-    return sorted(pathlib.Path(DATA, "t-0").glob("*.key*"))
+    return sorted(pathlib.Path(DATA, "t-0").glob("*.keyindex"))
 
 
 def metric(name):
@@ -23,11 +23,11 @@ def check_reads():
         assert_eq([str(n) for n in range(key, RECORDS, KEYS)],
                   pathlib.Path(topic(f"t/keys/{key}/all")).read_text().split())
     assert not os.path.exists(topic("t/keys/absent/value"))
-    wait_until(lambda: metric("building") == 0 and index_files()[0].suffix == ".keys")
+    wait_until(lambda: metric("building") == 0 and index_files())
     assert metric("memory_bytes") > 0
 
 
-allow_log("the key index of segment 0 does not match its log")
+allow_log("the key index from offset 0 does not match its log")
 with Broker():
     make_topic("t", 1, "segment.bytes=4000000")
     for first in range(0, RECORDS, KEYS):
@@ -43,7 +43,7 @@ contents = closed.read_bytes()
 closed.write_bytes(contents[:4096] + contents[:4095:-1])
 for path in others:
     path.unlink()
-assert "the key index of segment 0 is corrupt" in str(run(TOPICFS, "verify", DATA, cwd="/"))
+assert "the key index from offset 0 is corrupt" in str(run(TOPICFS, "verify", DATA, cwd="/"))
 
 with Broker():
     check_reads()

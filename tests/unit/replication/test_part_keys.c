@@ -1,6 +1,7 @@
 /* Tests reads, watches and conditional appends by key, on a leader and on a broker without a
  * replica. The test passes the remote reads between the two. */
 #include "replication/part_remote_impl.h"
+#include "store/log/key_index.h"
 #include "store/sequences.h"
 #include "tests/lib/store_fixture.h"
 
@@ -26,6 +27,7 @@ static struct world {
 	unsigned look_cnts[LOOK_WHAT_CNT];
 	int64_t mono_us;
 	int outcome;
+	bool is_leader_old;
 } w;
 
 static struct be_partition *const local = &w.nodes[0].part, *const remote = &w.nodes[1].part;
@@ -58,7 +60,10 @@ static bool confirm(void *ctx)
 static void on_look(void *ctx, struct be_partition *p, uint32_t node, const struct look *l)
 {
 	w.look_cnts[l->what]++;
-	part_on_look(local, LEADER + 1, l);
+	if (w.is_leader_old && look_is_by_prefix(l->what))
+		part_on_unsupported(p, l);
+	else
+		part_on_look(local, LEADER + 1, l);
 }
 
 static void on_seen(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
@@ -356,6 +361,166 @@ static void test_a_truncation_or_a_new_setting_fires(void **state)
 	end();
 }
 
+/* ---- Listings and prefixes ---- */
+
+static void put_named(const char *key, const char *value)
+{
+	struct record rec = record_of(0, value);
+	struct part_appended done;
+	struct be_why why = {};
+
+	rec.key = (const uint8_t *)key;
+	rec.key_len = (uint32_t)strlen(key);
+	assert_int_equal(part_append(local, PART_RECORDS(&rec, 1), NULL, NULL, &done, &why), 0);
+}
+
+/* Gets the next key that has a value as text, which l->after then refers to. */
+static int list_next(struct be_partition *p, struct key_listing *l, char ret[static 16])
+{
+	struct key_item item = {};
+	struct be_why why;
+
+	while (!item.has_value) {
+		const int r = AWAIT(p, part_open(p, &why) ?: part_key_list(p, l, &item));
+
+		if (r)
+			return r;
+		snprintf(ret, 16, "%.*s", (int)item.name.len, (const char *)item.name.data);
+		l->after = (struct record_key){ ret, item.name.len };
+		l->has_after = true;
+	}
+	assert_true(!l->wants_records || record_has_key(item.batch->recs, l->after));
+	return 0;
+}
+
+static void test_a_listing_continues_on_any_broker_and_in_pages(void **state)
+{
+	char key[16], name[16];
+
+	begin(*state);
+	for (unsigned i = 0; i < 3000; i++) {
+		snprintf(key, sizeof(key), "%c%04u", "abc"[i % 3], 999 - i / 3);
+		put_named(key, i / 3 % 2 ? "v" : NULL);
+	}
+	run_rounds(8);
+	for (unsigned turn = 0; turn < 4; turn++) {
+		struct key_listing l = { { "b", 1 }, .wants_records = turn % 2, .end = INT64_MAX };
+
+		w.look_cnts[LOOK_KEY_LIST] = 0;
+		for (unsigned i = 0; i < 1000; i += 2) {
+			snprintf(key, sizeof(key), "b%04u", i);
+			assert_int_equal(list_next(turn > 1 && i % 3 ? local : remote, &l, name),
+					 0);
+			assert_string_equal(name, key);
+		}
+		assert_int_equal(list_next(remote, &l, name), -ENODATA);
+		assert_in_range(w.look_cnts[LOOK_KEY_LIST], 0, 8);
+	}
+	end();
+}
+
+static void test_a_cached_page_hides_no_write(void **state)
+{
+	struct key_listing now = { .end = INT64_MAX }, then = { .end = 2 };
+	char name[16], other[16];
+
+	begin(*state);
+	put_named("", "v");
+	put_named("c", "v");
+	run_rounds(8);
+	assert_int_equal(list_next(remote, &now, name) ?: list_next(remote, &then, other), 0);
+	assert_string_equal(name, "");
+	put_named("b", "v");
+	put_named("c", NULL);
+	run_rounds(8);
+	assert_int_equal(list_next(remote, &now, name) ?: list_next(remote, &then, other), 0);
+	assert_string_equal(name, "b");
+	assert_string_equal(other, "c");
+	assert_int_equal(list_next(remote, &now, name), -ENODATA);
+	end();
+}
+
+/* Returns the offset of the prefix's next record, or an error. */
+static int64_t next_with(struct be_partition *p, unsigned len, int64_t offset)
+{
+	const struct batch *b = NULL;
+	int64_t next;
+	int r;
+
+	while ((r = AWAIT(p, part_prefix_batch(p, key_of(len), offset, &b, &next))) == -EINPROGRESS)
+		offset = next;
+	return r ?: b->recs->offset;
+}
+
+static void test_exactly_the_matching_prefixes_fire(void **state)
+{
+	struct watcher watchers[2 * KEYS] = {}, whole;
+
+	begin(*state);
+	watch(remote, 2, &whole);
+	for (unsigned i = 0; i < ARRAY_CNT(watchers); i++) {
+		watchers[i].watch.fire = on_fire;
+		assert_int_equal(part_prefix_watch(&w.nodes[i / KEYS].part, key_of(i % KEYS),
+						   &watchers[i].watch),
+				 0);
+	}
+	for (unsigned key = 0; key < KEYS; key++) {
+		const int64_t from = put(RECORD_NULL, "no key"),
+			      offset = put(key, key % 2 ? "v" : NULL);
+
+		run_rounds(8);
+		for (unsigned i = 0; i < ARRAY_CNT(watchers); i++) {
+			assert_int_equal(watchers[i].fire_cnt, i % KEYS <= key);
+			assert_int_equal(next_with(&w.nodes[i / KEYS].part, i % KEYS, from),
+					 i % KEYS <= key ? offset : -ENODATA);
+			watchers[i].fire_cnt = 0;
+		}
+	}
+	assert_int_equal(whole.fire_cnt, 1);
+	part_key_unwatch(&whole.watch);
+	for (unsigned i = 0; i < ARRAY_CNT(watchers); i++)
+		part_key_unwatch(&watchers[i].watch);
+	end();
+}
+
+static void test_a_scan_for_a_prefix_pauses(void **state)
+{
+	const struct batch *b;
+	int64_t next;
+
+	begin(*state);
+	store_key_pool(w.f->s)->slice_work = 100;
+	for (unsigned i = 0; i < 50; i++)
+		put(1, "v");
+	put(3, "v");
+	run_rounds(8);
+	assert_int_equal(part_prefix_batch(local, key_of(2), 0, &b, &next), -EINPROGRESS);
+	assert_in_range(next, 1, 49);
+	assert_int_equal(next_with(local, 2, next), 50);
+	assert_int_equal(next_with(remote, 2, 0), 50);
+	end();
+}
+
+static void test_an_older_broker_cannot_list(void **state)
+{
+	int64_t clear_end;
+	char name[16];
+
+	begin(*state);
+	put(1, "v");
+	run_rounds(8);
+	w.is_leader_old = true;
+	assert_int_equal(list_next(remote, &(struct key_listing){ .end = INT64_MAX }, name),
+			 -EPROTONOSUPPORT);
+	assert_non_null(strstr(part_error(remote, -EPROTONOSUPPORT), "upgrade"));
+	assert_int_equal(next_with(remote, 1, 0), -EPROTONOSUPPORT);
+	assert_int_equal(next_of(remote, 1, 0, &clear_end), 0);
+	w.is_leader_old = false;
+	run_rounds(1);
+	assert_int_equal(next_with(remote, 1, 0), 0);
+	end();
+}
+
 /* ---- Conditional appends ---- */
 
 static void on_outcome(struct completion *done, int err, const struct be_why *why)
@@ -446,6 +611,11 @@ int main(void)
 		CASE(test_a_busy_partition_starves_no_reader),
 		CASE(test_one_response_has_many_records),
 		CASE(test_a_truncation_or_a_new_setting_fires),
+		CASE(test_a_listing_continues_on_any_broker_and_in_pages),
+		CASE(test_a_cached_page_hides_no_write),
+		CASE(test_exactly_the_matching_prefixes_fire),
+		CASE(test_a_scan_for_a_prefix_pauses),
+		CASE(test_an_older_broker_cannot_list),
 		CASE(test_conditions),
 		CASE(test_a_late_retry_is_recognized_or_unknown),
 	};

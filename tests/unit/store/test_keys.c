@@ -84,6 +84,33 @@ static int64_t last(struct fixture *f, struct plog *p, uint32_t key)
 	return r ?: got.offset;
 }
 
+static int list(struct fixture *f, struct plog *p, struct key_listing *l, struct key_listed *ret)
+{
+	int r;
+
+	while ((r = key_list_step(p, l, ret)) == -EBUSY || r == -EINPROGRESS)
+		if (r == -EBUSY)
+			finish(f);
+	return r;
+}
+
+static void compare_listing(struct fixture *f, struct plog *p, struct key_listing l)
+{
+	struct key_listed got, scanned;
+	struct key_listing scan = l;
+	int r, scan_err;
+
+	do {
+		r = list(f, p, &l, &got);
+		while ((scan_err = key_list_by_scan(p, &scan, &scanned)) == -EINPROGRESS)
+			;
+		assert_int_equal(r, scan_err);
+		assert_true(r || !record_key_compare(l.after, scan.after));
+		assert_true(r || !memcmp(&got.found, &scanned.found, sizeof(got.found)));
+	} while (!r);
+	assert_int_equal(r, -ENODATA);
+}
+
 static void compare(struct fixture *f, struct plog *p)
 {
 	for (uint32_t key = 0; key < 200; key += 13) {
@@ -97,6 +124,56 @@ static void compare(struct fixture *f, struct plog *p)
 			*(q.is_backward ? &q.stop : &q.from) = got.offset + !q.is_backward;
 		} while (got.offset >= 0);
 	}
+	compare_listing(f, p, (struct key_listing){ .wants_records = true, .end = INT64_MAX });
+}
+
+static int count_index_file(void *ctx, const char *name)
+{
+	*(unsigned *)ctx += key_file_is_name(name);
+	return 0;
+}
+
+static unsigned file_cnt(struct fixture *f)
+{
+	unsigned cnt = 0;
+
+	assert_int_equal(disk_list(f->d, "orders-0", count_index_file, &cnt), 0);
+	return cnt;
+}
+
+static const char *run_path(const struct plog *p, uint32_t idx)
+{
+	static char path[16 + KEY_FILE_NAME_MAX] = "orders-0/";
+
+	key_file_name(&p->keys.index->runs[idx]->id, true, path + strlen("orders-0/"));
+	return path;
+}
+
+static uint64_t entry_cnt(const struct plog *p)
+{
+	const struct key_index *x = p->keys.index;
+	uint64_t cnt = x->tail.cnt;
+
+	for (uint32_t i = 0; i < x->run_cnt; i++)
+		cnt += x->runs[i]->head.entry_cnt;
+	return cnt;
+}
+
+static void flush(struct plog *p)
+{
+	assert_int_equal(key_table_flush(&p->keys.index->tail), 0);
+}
+
+static void put_key(struct fixture *f, struct plog *p, const void *key, size_t len, bool has_value)
+{
+	const struct record rec = { .key = key,
+				    .key_len = (uint32_t)len,
+				    .value = (const uint8_t *)"v",
+				    .value_len = has_value ? 1 : RECORD_NULL,
+				    .timestamp_ms = NOW };
+	struct plog_appended a;
+
+	assert_int_equal(append_mixed(f->s, p, NOW, &rec, 1, p->next_offset % 2, &a), 0);
 }
 
 static size_t file_len(struct fixture *f, const char *path)
@@ -112,23 +189,165 @@ static void roll(struct fixture *f, struct plog *p)
 	finish(f);
 }
 
-static void test_a_closed_segment_has_one_run_that_survives_a_restart(void **state)
+static void test_runs_span_segments_and_survive_a_restart(void **state)
 {
 	struct fixture *f = *state;
 	struct plog *p = start(f);
 
 	p->config.log_append_time = true;
-	fill(f, p);
+	for (unsigned i = 0; i < 3; i++) {
+		fill(f, p);
+		roll(f, p);
+	}
 	compare(f, p);
-	assert_true(file_len(f, FIRST ".keyruns"));
-	roll(f, p);
-	assert_false(file_len(f, FIRST ".keyruns"));
-	fill(f, p);
+	assert_true(p->keys.index->runs[0]->head.segment_cnt > 1);
 	close_ok(f);
 	p = start(f);
+	finish(f);
+	assert_true(store_key_pool(f->s)->work < 3000);
+	assert_int_equal(file_cnt(f), p->keys.index->run_cnt);
 	compare(f, p);
-	assert_int_equal(p->segs[0]->keys->stored.run_cnt, 1);
-	assert_true(store_key_pool(f->s)->work < 1000);
+}
+
+static void test_an_absent_key_costs_nothing_for_each_segment(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+	uint64_t work;
+
+	for (uint32_t i = 0; i < 1000; i++) {
+		put(f, p, 20 * i, 20, 20, LISTED);
+		roll(f, p);
+	}
+	work = plog_work(p);
+	assert_int_equal(last(f, p, 1 << 20), -1);
+	assert_true(plog_work(p) - work < 1000);
+	assert_in_range(file_cnt(f), 1, 10);
+}
+
+static void test_a_prefix_costs_what_it_returns(void **state)
+{
+	struct key_listing l = { .prefix = { "\7", 1 }, .end = INT64_MAX };
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+	struct key_listed got;
+	unsigned cnt = 0;
+	uint64_t work;
+
+	for (uint32_t i = 0; i < 64; i++) {
+		put(f, p, 1024 * i, 1024, 1024, i);
+		finish(f);
+	}
+	/* One key has most of the records. */
+	for (uint32_t i = 0; i < 64; i++) {
+		put(f, p, 7, 1, BATCH_MAX, LISTED);
+		finish(f);
+	}
+	work = plog_work(p);
+	while (!list(f, p, &l, &got))
+		cnt++;
+	assert_int_equal(cnt, 256);
+	assert_true(plog_work(p) - work < 30 * (uint64_t)cnt);
+}
+
+static void test_a_listing_pauses_among_deleted_keys(void **state)
+{
+	struct key_listing l = { .end = INT64_MAX };
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+	struct key_listed got;
+	unsigned pause_cnt = 0;
+	int r;
+
+	for (uint32_t i = 0; i < 1000; i++)
+		put_key(f, p, &i, 4, false);
+	put_key(f, p, "\xff\xff", 2, true);
+	finish(f);
+	while ((r = key_list_step(p, &l, &got)) == -EINPROGRESS)
+		pause_cnt++;
+	assert_int_equal(r, 0);
+	assert_int_equal(got.found.offset, 1000);
+	assert_in_range(pause_cnt, 3, 20);
+}
+
+/* Keys that are prefixes of each other, end in zeros, and share all but their last bytes. */
+static void test_keys_of_any_length_are_sorted(void **state)
+{
+	static uint8_t key[KEY_NAME_PLAIN_MAX];
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+
+	for (uint32_t i = 0; i < 700; i++) {
+		const size_t len = i % 3 ? i * 7 % 20 : sizeof(key) - i % 17;
+
+		memset(key, 0, sizeof(key));
+		key[len / (1 + i % 2) - (len > 1)] = (uint8_t)(i % 5 * 60);
+		put_key(f, p, key, len, i % 7);
+		tick(f, 0);
+	}
+	compare_listing(f, p, (struct key_listing){ .end = INT64_MAX });
+	compare_listing(f, p, (struct key_listing){ .prefix = { key, 9 }, .end = 500 });
+}
+
+static void test_long_keys_are_told_apart(void **state)
+{
+	struct key_listing l = { .wants_records = true, .end = INT64_MAX };
+	static uint8_t key[3 * KEY_BLOCK_LEN];
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+	struct key_listed got;
+	struct key_found found;
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < 400; i++) {
+		key[sizeof(key) - 1] = (uint8_t)(i % 100);
+		put_key(f, p, key, sizeof(key), true);
+	}
+	while (!list(f, p, &l, &got))
+		cnt += got.found.offset >= 300;
+	assert_int_equal(cnt, 100);
+	key[sizeof(key) - 1] = 5;
+	assert_int_equal(
+		ask(f, p, &(struct key_query){ { key, sizeof(key) }, 0, 300, true }, &found), 0);
+	assert_int_equal(found.offset, 205);
+}
+
+/* A request blocks on the disk after many misses, but not for the index. */
+static void test_a_cold_run_is_read_in_the_background(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+	const struct batch *b;
+	const uint32_t key = 1 << 20;
+
+	fill(f, p);
+	finish(f);
+	simdisk_set_cold(f->sim, 1);
+	f->d->nowait = false;
+	assert_int_equal(plog_key_last(p, (struct record_key){ &key, 4 }, 0, INT64_MAX, &b),
+			 -EBUSY);
+	simdisk_set_cold(f->sim, 0);
+	assert_int_equal(last(f, p, key), -1);
+}
+
+static void test_files_of_release_0_4_and_of_a_kill_are_deleted(void **state)
+{
+	const char *names[] = { FIRST ".keys", FIRST ".keyruns",
+				FIRST "-00000000000000000009-0123456789abcdef.keyindex.new" };
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+	int fd;
+
+	fill(f, p);
+	close_ok(f);
+	for (unsigned i = 0; i < ARRAY_CNT(names); i++) {
+		assert_int_equal(disk_open(f->d, names[i], DISK_CREATE, &fd), 0);
+		assert_int_equal(disk_close(f->d, fd), 0);
+	}
+	p = start(f);
+	finish(f);
+	assert_int_equal(file_cnt(f), p->keys.index->run_cnt);
+	compare(f, p);
 }
 
 static void test_one_record_costs_less_than_its_batch(void **state)
@@ -153,9 +372,10 @@ static void test_a_frequent_key_reads_in_linear_time(void **state)
 	const uint32_t key = 1;
 	const struct batch *b;
 
-	/* Without ticks, the appends reach the limit on runs. */
-	for (unsigned i = 0; i < KEY_RUNS_MAX + 10; i++)
+	/* Without ticks, the appends must merge the runs. */
+	for (unsigned i = 0; i < 74; i++)
 		put(f, p, 0, 2, 1000, i % 2);
+	assert_true(p->keys.index->run_cnt < 60);
 	roll(f, p);
 	for (int64_t at = 0; at < p->next_offset; at += 2) {
 		assert_int_equal(
@@ -163,28 +383,6 @@ static void test_a_frequent_key_reads_in_linear_time(void **state)
 		assert_int_equal(b->recs->offset, at + 1);
 	}
 	assert_true(plog_work(p) < 8 * (uint64_t)p->next_offset);
-}
-
-static void test_keys_with_one_hash_are_told_apart(void **state)
-{
-	struct fixture *f = *state;
-	struct plog *p = start(f);
-	uint32_t *seen = calloc(1 << 20, sizeof(*seen)), a = 0, b = 0, hash;
-
-	put(f, p, 0, 1, 1, LISTED);
-	do {
-		b++;
-		hash = key_hash(p->segs[0], &b, 4);
-		a = seen[hash >> 12];
-		seen[hash >> 12] = b;
-	} while (key_hash(p->segs[0], &a, 4) != hash);
-	free(seen);
-	put(f, p, a, 1, 1, LISTED);
-	assert_int_equal(last(f, p, b), -1);
-	put(f, p, b, 1, 1, LISTED);
-	roll(f, p);
-	assert_int_equal(last(f, p, a), 1);
-	assert_int_equal(last(f, p, b), 2);
 }
 
 static void test_many_partitions_share_one_bound(void **state)
@@ -213,7 +411,7 @@ static void test_a_follower_indexes_imports_and_truncations(void **state)
 	assert_int_equal(store_export(f->s, p, 0, 1 << 20, &b, &end), 0);
 	assert_int_equal(store_import(f->s, follower, NOW, b.data, b.len, false), 0);
 	buf_fini(&b);
-	assert_int_equal(follower->segs[0]->keys->covered.end_off, p->next_offset);
+	assert_int_equal(follower->keys.index->tail.end, p->next_offset);
 	for (uint32_t i = 0; i < 8; i++) {
 		compare(f, follower);
 		if (i % 2)
@@ -230,16 +428,19 @@ static void test_an_index_from_before_a_truncation_is_not_trusted(void **state)
 {
 	struct fixture *f = *state;
 	struct plog *p = start(f);
+	const char *path;
 	int64_t end;
 
 	put(f, p, 1, 1, 1, LISTED);
 	put(f, p, 2, 1, 1, LISTED);
-	roll(f, p);
-	assert_int_equal(disk_rename(f->d, FIRST ".keys", "old"), 0);
+	flush(p);
+	path = run_path(p, 0);
+	assert_int_equal(disk_rename(f->d, path, "old"), 0);
 	assert_int_equal(store_cut(f->s, p, 1, &end), 0);
 	put(f, p, 3, 1, 1, LISTED);
+	key_table_drop(&p->keys.index->tail);
 	close_ok(f);
-	assert_int_equal(disk_rename(f->d, "old", FIRST ".keys"), 0);
+	assert_int_equal(disk_rename(f->d, "old", path), 0);
 	assert_int_equal(last(f, start(f), 3), 1);
 }
 
@@ -249,18 +450,22 @@ static void test_corruption_anywhere_in_the_file_is_repaired(void **state)
 	struct plog *p = start(f);
 
 	put(f, p, 0, 20, 20, BARE);
-	roll(f, p);
-	for (size_t pos = 0; pos < file_len(f, FIRST ".keys"); pos += 3) {
+	flush(p);
+	for (size_t pos = 0; pos < 2 * KEY_BLOCK_LEN + KEY_SPAN_LEN + 8; pos += 5) {
 		const uint64_t cnt = store_key_pool(f->s)->discard_cnt;
-		const bool is_padding = pos >= KEY_MANIFEST_LEN &&
-					pos / KEY_SPAN_LEN == KEY_MANIFEST_LEN / KEY_SPAN_LEN;
 
-		if (is_padding)
+		if (pos >= KEY_HEAD_LEN && pos < KEY_BLOCK_LEN)
 			continue;
-		segment_keys_forget(p->segs[0]);
-		simdisk_flip(f->sim, FIRST ".keys", pos, 4);
+		simdisk_flip(f->sim, run_path(p, 0), pos, 4);
+		key_index_free(p);
+		store_key_pool(f->s)->scratch->records.seed = 0;
+		batch_cache_trim(p->cache);
 		assert_int_equal(last(f, p, 7), 7);
 		assert_int_equal(store_key_pool(f->s)->discard_cnt, cnt + 1);
+		finish(f);
+		/* The next round needs a run that is not in the cache. */
+		flush(p);
+		key_run_clear(p->keys.index->runs[0]);
 		finish(f);
 	}
 }
@@ -278,12 +483,15 @@ static void check_corrupt_batch(struct fixture *f, unsigned form, bool is_meta)
 	simdisk_flip(f->sim, path, pos, 1);
 	assert_int_equal(last(f, p, 2), -EIO);
 	assert_int_equal(last(f, p, 1), 9);
-	assert_int_equal(segment_keys_unlink(p->segs[0]), 0);
+	key_table_drop(&p->keys.index->tail);
 	roll(f, p);
 	close_ok(f);
 	p = start(f);
 	assert_int_equal(last(f, p, 3), 29);
 	assert_int_equal(last(f, p, 2), -EIO);
+	assert_int_equal(
+		list(f, p, &(struct key_listing){ .end = INT64_MAX }, &(struct key_listed){}),
+		form == LISTED && !is_meta ? 0 : -EIO);
 	assert_int_equal(last(f, p, 1), form == LISTED && !is_meta ? 9 : -EIO);
 	simdisk_flip(f->sim, path, pos, 1);
 	assert_int_equal(last(f, p, 2), 19);
@@ -309,6 +517,7 @@ static void test_a_missing_segment_is_not_an_absent_key(void **state)
 		put(f, p, i, 1, 1, LISTED);
 		roll(f, p);
 	}
+	flush(p);
 	assert_int_equal(segment_unlink(p->segs[1]), 0);
 	close_ok(f);
 	p = start(f);
@@ -332,7 +541,7 @@ static void test_the_setting_removes_and_builds_the_index(void **state)
 	fill(f, p);
 	set_indexed(p, false);
 	finish(f);
-	assert_false(file_len(f, FIRST ".keys") || file_len(f, FIRST ".keyruns"));
+	assert_int_equal(file_cnt(f), 0);
 	assert_int_equal(store_key_pool(f->s)->bytes, 0);
 	set_indexed(p, true);
 	assert_int_equal(plog_key_last(p, (struct record_key){ "", 0 }, 0, INT64_MAX, &b), -EBUSY);
@@ -379,11 +588,59 @@ static void test_compaction_compression_and_retention(void **state)
 	p->config.compact = true;
 	for (unsigned i = 0; i < 1000; i++)
 		tick(f, 100);
-	assert_int_equal(p->segs[0]->keys->stored.runs->cnt, 180);
+	assert_int_equal(entry_cnt(p), 180);
 	compare(f, p);
 	assert_int_equal(store_raise_start(f->s, p, p->next_offset, p->end_pos), 0);
 	tick(f, 100);
-	assert_false(file_len(f, FIRST ".keys"));
+	finish(f);
+	assert_int_equal(file_cnt(f), 0);
+	assert_int_equal(store_key_pool(f->s)->discard_cnt, 0);
+}
+
+static void test_lookups_do_not_wait_after_compaction(void **state)
+{
+	struct key_listing l = { .end = 200 };
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+	const uint32_t key = 65;
+	const struct key_query q = { { &key, 4 }, 0, INT64_MAX, false };
+	struct key_found got, scanned;
+	struct key_item item;
+
+	fill(f, p);
+	flush(p);
+	roll(f, p);
+	store_key_pool(f->s)->slice_work = 1;
+	p->config.compact = true;
+	for (unsigned i = 0; i < 1000 && !p->rewrite_cnt; i++)
+		tick(f, 100);
+	assert_true(p->keys.index->runs[p->keys.index->run_cnt - 1]->is_stale);
+	assert_int_equal(key_by_index(p, &q, &got), 0);
+	assert_int_equal(key_by_scan(p, &q, &scanned), 0);
+	assert_true(got.offset > 1000 && got.offset == scanned.offset);
+	/* The key had a value at the listing's end, but only a later record is left. */
+	l.prefix = q.key;
+	assert_int_equal(plog_key_list(p, &l, 0, INT64_MAX, &item), 0);
+	assert_true(item.has_value && item.offset == got.offset);
+}
+
+static void test_deleted_records_leave_the_index(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+	uint64_t pos;
+
+	fill(f, p);
+	finish(f);
+	assert_int_equal(plog_offset_to_pos(p, 250, &pos), 0);
+	assert_int_equal(plog_raise_start(p, 250, pos), 0);
+	compare(f, p);
+	for (unsigned i = 0; i < 3; i++) {
+		tick(f, 1000);
+		finish(f);
+	}
+	assert_int_equal(entry_cnt(p), p->next_offset - 250);
+	compare(f, p);
 	assert_int_equal(store_key_pool(f->s)->discard_cnt, 0);
 }
 
@@ -404,10 +661,18 @@ static void test_a_misplaced_key_is_remembered(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		CASE(test_a_closed_segment_has_one_run_that_survives_a_restart),
+		CASE(test_runs_span_segments_and_survive_a_restart),
+		CASE(test_an_absent_key_costs_nothing_for_each_segment),
+		CASE(test_a_prefix_costs_what_it_returns),
+		CASE(test_a_listing_pauses_among_deleted_keys),
+		CASE(test_keys_of_any_length_are_sorted),
+		CASE(test_long_keys_are_told_apart),
+		CASE(test_a_cold_run_is_read_in_the_background),
+		CASE(test_files_of_release_0_4_and_of_a_kill_are_deleted),
+		CASE(test_lookups_do_not_wait_after_compaction),
+		CASE(test_deleted_records_leave_the_index),
 		CASE(test_one_record_costs_less_than_its_batch),
 		CASE(test_a_frequent_key_reads_in_linear_time),
-		CASE(test_keys_with_one_hash_are_told_apart),
 		CASE(test_many_partitions_share_one_bound),
 		CASE(test_a_follower_indexes_imports_and_truncations),
 		CASE(test_an_index_from_before_a_truncation_is_not_trusted),
