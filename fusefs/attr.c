@@ -2,6 +2,7 @@
  * File attributes: owner, permissions, size and times.
  */
 #include "fusefs/groups/group.h"
+#include "fusefs/keys/key_list.h"
 #include "fusefs/links/link_names.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/text.h"
@@ -148,7 +149,8 @@ static void get_attr(struct fs *fs, const struct where *w, uint32_t uid, bool re
 
 	fs_attr_owner(fs, w, &st);
 	if (is_dir(w->kind)) {
-		st.st_nlink = 2;
+		/* With 2, find would assume that there are no subdirectories. */
+		st.st_nlink = key_dir_lists_keys(w) ? 1 : 2;
 		/* ls -l shows the number of uncommitted bytes. */
 		st.st_size = w->kind == NODE_TRANSACTION ? (off_t)w->transaction->bytes : 4096;
 	} else if (w->node && w->node->writers && w->node->output_size) {

@@ -3,6 +3,8 @@
  */
 #include "fusefs/file_ops.h"
 #include "fusefs/keys/key_files.h"
+#include "fusefs/keys/key_list.h"
+#include "fusefs/keys/key_prefix.h"
 #include "fusefs/keys/key_writer.h"
 
 static const struct file_ops *choose_reader(const struct view *v)
@@ -22,10 +24,14 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 	case NODE_KEY:
 	case NODE_DELAY:
 		if (!h->can_write)
-			return choose_reader(&h->view);
+			return h->key && h->key->is_prefix ? &key_prefix_ops
+							   : choose_reader(&h->view);
 		if (h->view.what == VIEW_VALUE)
 			return &key_writer_ops;
 		return in_transaction ? &transaction_data_ops : &produce_file_ops;
+	case NODE_KEYS:
+	case NODE_KEY_DIR:
+		return &key_list_ops;
 	case NODE_PRODUCER:
 		return &producer_file_ops;
 	case NODE_CONFIG:

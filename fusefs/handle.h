@@ -25,6 +25,8 @@ enum read_mode {
 	READ_QUEUE,	/* a queue's stream, or `receive` */
 	READ_VALUE,	/* keys/KEY/value */
 	READ_NEW_VALUE, /* the same, opened for writing */
+	READ_KEY_LIST,	/* an open directory of keys */
+	READ_PREFIX,	/* keys/%PREFIX%/values.json */
 };
 
 #define HANDLE_MAGIC 0x68646c65U

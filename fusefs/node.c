@@ -513,8 +513,9 @@ uint64_t node_ino(const struct where *w)
 	}
 	/* Each spelling of a key is a directory of its own, but has the same files and locks. */
 	if (w->key) {
-		le64_store(key + len,
-			   w->node ? hash_xxh3(w->key->key.data, w->key->key.len) : w->key->id);
+		le64_store(key + len, w->node && !w->key->is_prefix
+					      ? hash_xxh3(w->key->key.data, w->key->key.len)
+					      : w->key->id);
 		len += 8;
 	}
 	if (w->subject.name || w->link.name) {

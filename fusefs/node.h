@@ -169,7 +169,8 @@ struct node {
 	uint32_t writers;
 	uint64_t told_size, output_size; /* output_size: write/append_only.h */
 	struct inode_size inode_size;
-	struct handle *ranges; /* its open ranges, the newest first (read/range.h) */
+	struct handle *ranges;	 /* its open ranges, the newest first (read/range.h) */
+	struct handle *follower; /* its newest open values.json (keys/key_prefix.h) */
 };
 
 /* What a node id names. */
@@ -239,7 +240,7 @@ static inline uint64_t node_dir_id(enum node_kind kind, uint64_t serial)
 }
 
 /* The kind of a topic's subdirectory, or NODE_NONE. Only by-key is listed. A program that copies a
- * topic would find sizes without bytes in producers. */
+ * topic would find sizes without bytes in producers, and every record again in keys. */
 enum node_kind node_topic_dir(const char *name);
 /* That of a directory of two; 0 where the serials are too large for one. */
 uint64_t node_pair_id(enum node_kind kind, uint64_t first, uint64_t second);

@@ -55,6 +55,10 @@ int open_check(const struct fs *fs, const struct where *w, int flags, const char
 		*ret_why = KEY_NO_INDEX_TEXT;
 		return -EOPNOTSUPP;
 	}
+	if ((writes || flags & O_TRUNC) && w->key && w->key->is_prefix) {
+		*ret_why = KEY_FILES_TEXT;
+		return -EPERM;
+	}
 	if (writes && w->kind == NODE_DATA && w->node->view.has_at &&
 	    (!conditional_accepts(&w->node->view) || view_wait_ms(w->node->name) >= 0)) {
 		*ret_why = w->key ? KEY_FILES_TEXT

@@ -3,6 +3,7 @@
  */
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
+#include "fusefs/keys/key_list.h"
 #include "fusefs/listing.h"
 #include "fusefs/ops.h"
 #include "fusefs/restart/relay.h"
@@ -51,6 +52,11 @@ void op_opendir(struct fs_req *req, const struct where *w)
 	}
 	if (lacks_memory(req, w))
 		return;
+	key_dir_enter(&fs->keys, w->key);
+	if (key_dir_lists_keys(w)) {
+		key_list_open(req, w);
+		return;
+	}
 	l = calloc(1, sizeof(*l));
 	if (!l || slots_add(&fs->dirs, l, &l->fh)) {
 		free(l);
@@ -59,7 +65,6 @@ void op_opendir(struct fs_req *req, const struct where *w)
 	}
 	if (fs->relay)
 		fs->relay->m->dir_gen = MAX(fs->relay->m->dir_gen, (uint32_t)(l->fh >> 32));
-	key_dir_enter(&fs->keys, w->key);
 	l->uid = req->caller.uid;
 	charge(fs, l);
 	if (fs_reply(req, &(struct fs_reply){ .value = l->fh }))
@@ -112,6 +117,10 @@ void op_readdir(struct fs_req *req)
 	size_t pos, end;
 	int r;
 
+	if (req->in.fh & KEY_LIST_FH_BIT) {
+		key_list_read(req);
+		return;
+	}
 	if (!l && !req->fs->relay) {
 		fs_reply_err(req, -EBADF);
 		return;
@@ -146,6 +155,10 @@ void op_releasedir(struct fs_req *req)
 	struct fs *fs = req->fs;
 	struct listing *l = slots_find(&fs->dirs, req->in.fh);
 
+	if (req->in.fh & KEY_LIST_FH_BIT) {
+		key_list_release(req);
+		return;
+	}
 	if (l)
 		listing_free(fs, l);
 	fs_reply_err(req, l || fs->relay ? 0 : -EBADF);

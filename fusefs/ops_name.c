@@ -9,6 +9,7 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/kernel/inode_size.h"
 #include "fusefs/keys/key_files.h"
+#include "fusefs/keys/key_prefix.h"
 #include "fusefs/keys/key_writer.h"
 #include "fusefs/links/link_names.h"
 #include "fusefs/listing.h"
@@ -240,7 +241,7 @@ void op_getattr(struct fs_req *req, const struct where *w)
 {
 	const uint64_t fh = req->in.fh;
 	struct fs *fs = req->fs;
-	struct handle *range;
+	struct handle *range, *follower = w->node ? w->node->follower : NULL;
 	struct stat st;
 
 	if (where_is_gone(w)) {
@@ -262,7 +263,11 @@ void op_getattr(struct fs_req *req, const struct where *w)
 		reader_on_seek_end(fs, fh);
 	else if (range ? range_waits_for_end(req, range) : range_waits_for_followers(req, w->node))
 		return;
+	if (follower && key_prefix_waits_for_size(req, follower))
+		return;
 	fs_attr_for(req, w, &st);
+	if (follower)
+		fs_attr_size(&st, key_prefix_size(follower));
 	if (range)
 		fs_attr_size(&st, range_size(range));
 	if (path_size_replies(req, w, &st))
@@ -651,9 +656,6 @@ static void list_topic(struct fs_req *req, struct listing *l, struct be_topic *t
 	char name[16];
 
 	ops_list_name(req, l, "by-key", node_ino(&w), true);
-	w.kind = NODE_KEYS;
-	if (t->has_key_index)
-		ops_list_name(req, l, "keys", node_ino(&w), true);
 	w.node = &n;
 	for (unsigned i = 0; i < ARRAY_CNT(files); i++) {
 		n.name = (char *)files[i].name;

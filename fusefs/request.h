@@ -48,7 +48,7 @@ enum fs_op {
 	FS_RMDIR,
 	FS_UNLINK,
 
-	FS_OPENDIR, /* -> value is the fh */
+	FS_OPENDIR, /* data is the name of a key to continue after -> value is the fh */
 	FS_READDIR, /* fh, pos, size -> data is a sequence of struct dir_entry */
 	FS_FSYNCDIR,
 	FS_RELEASEDIR, /* fh */

@@ -1,6 +1,7 @@
 #include "fusefs/view_lookup.h"
 
 #include "fusefs/keys/key_dir.h"
+#include "lib/record/key_path.h"
 
 #include <errno.h>
 
@@ -31,7 +32,9 @@ static uint64_t topic_instance_of(struct be_topic *t)
 
 bool view_lookup_refuses_instance(struct fs_req *req, const struct where *dir, const char *name)
 {
-	bool has_records = dir->kind == NODE_TOPIC || (dir->key && !dir->key->is_partial);
+	bool has_records =
+		dir->kind == NODE_TOPIC || (dir->key && !dir->key->is_partial) ||
+		(dir->key && dir->key->is_prefix && key_path_is_values(name, strlen(name)));
 	uint64_t instance;
 
 	if (!has_records || !view_topic_instance(name, &instance) || where_is_gone(dir) ||

@@ -40,11 +40,15 @@ static off_t page_pos(uint32_t slot)
 	return (off_t)(PAGES_POS + slot * PAGE_LEN);
 }
 
-static uint64_t id_of(const struct key_dirs *all, uint64_t topic, const char *path)
+uint64_t key_dir_id(const struct key_dirs *all, uint64_t topic, struct word path)
 {
-	const uint64_t seed = hash_xxh3_seed(&topic, sizeof(topic), all->seed);
+	/* Release 0.4.0 cannot parse a prefix. After a downgrade, another ID makes it skip one. */
+	const bool has_prefix =
+		path.len > 1 && *path.text == '%' &&
+		(path.text[path.len - 1] == '%' || memmem(path.text, path.len, "%/", 2));
+	const uint64_t seed = hash_xxh3_seed(&topic, sizeof(topic), all->seed + has_prefix);
 
-	return node_dir_id(NODE_KEY_DIR, hash_xxh3_seed(path, strlen(path), seed) >> 8);
+	return node_dir_id(NODE_KEY_DIR, hash_xxh3_seed(path.text, path.len, seed) >> 8);
 }
 
 /* After a failure, the next process reports the directory's open files as lost. */
@@ -145,19 +149,25 @@ static int take_slot(struct key_dirs *all, uint32_t *ret)
 static int dir_new(uint64_t id, uint64_t topic, const char *path, struct key_dir **ret)
 {
 	const size_t path_size = strlen(path) + 1;
-	uint8_t key[KEY_PATH_KEY_MAX];
+	struct key_path p;
 	struct key_dir *d;
-	size_t len;
-	const int r = key_path_get(path, key, &len);
+	char *bytes;
+	const int r = key_path_parse(path, &p);
 
-	if (r && r != -EINPROGRESS)
+	if (r)
 		return r;
-	d = malloc(sizeof(*d) + path_size + len);
+	d = malloc(sizeof(*d) + path_size + p.len + p.prefix_len);
 	if (!d)
 		return -ENOMEM;
-	*d = (struct key_dir){ .id = id, .topic = topic, .refs = 1, .is_partial = r };
-	memcpy(d->path, path, path_size);
-	d->key = (struct record_key){ memcpy(d->path + path_size, key, len), len };
+	*d = (struct key_dir){ .id = id,
+			       .topic = topic,
+			       .refs = 1,
+			       .is_partial = p.is_partial,
+			       .is_prefix = p.is_prefix };
+	bytes = mempcpy(d->path, path, path_size);
+	d->key = (struct record_key){ memcpy(bytes, p.key, p.len), p.len };
+	d->prefix =
+		(struct record_key){ memcpy(bytes + p.len, p.prefix, p.prefix_len), p.prefix_len };
 	*ret = d;
 	return 0;
 }
@@ -172,7 +182,7 @@ static void insert(struct key_dirs *all, struct key_dir *d, uint32_t slot)
 
 int key_dir_get(struct key_dirs *all, uint64_t topic, const char *path, struct key_dir **ret)
 {
-	const uint64_t id = id_of(all, topic, path);
+	const uint64_t id = key_dir_id(all, topic, word_of(path));
 	uint32_t slot;
 	int r;
 
@@ -213,7 +223,7 @@ static int load(struct key_dirs *all, const struct saved_dir *s)
 		memcpy(path, s->path, len);
 	else if (pread(all->fd, path, len, page_pos(slot)) < 0)
 		return 0;
-	if (s->id != id_of(all, s->topic, path))
+	if (s->id != key_dir_id(all, s->topic, word_of(path)))
 		return 0;
 	if (dir_new(s->id, s->topic, path, &d))
 		return -ENOMEM;

@@ -22,11 +22,12 @@ struct key_dir {
 	uint32_t refs;
 	struct table_link link;
 	struct list idle;
-	bool is_partial;       /* the key continues in a subdirectory */
+	bool is_partial;       /* its subdirectories lead to keys (struct key_path) */
+	bool is_prefix;	       /* likewise */
 	bool is_entered;       /* it may be a working directory, or open */
 	uint8_t read_suffixes; /* a bit for each watch_suffix_of() that was opened for reading */
-	struct record_key key;
-	char path[]; /* below keys/, followed by the key's bytes */
+	struct record_key key, prefix;
+	char path[]; /* below keys/, followed by the bytes of those two */
 };
 
 struct key_dirs {
@@ -44,9 +45,11 @@ void key_dirs_init(struct key_dirs *all);
 MUST_CHECK int key_dirs_load(struct key_dirs *all, int fd);
 void key_dirs_fini(struct key_dirs *all);
 
-/* Finds or adds a directory, which is borrowed until the next call. Fails like key_path_get(). */
+/* Finds or adds a directory, which is borrowed until the next call. Fails like key_path_parse(). */
 MUST_CHECK int key_dir_get(struct key_dirs *all, uint64_t topic, const char *path,
 			   struct key_dir **ret);
+/* The ID that a directory has or would get. */
+uint64_t key_dir_id(const struct key_dirs *all, uint64_t topic, struct word path);
 /* Both return NULL if there is none. */
 struct key_dir *key_dir_find(struct key_dirs *all, uint64_t id);
 struct key_dir *key_dir_by_tag(const struct key_dirs *all, uint32_t tag, uint64_t topic);

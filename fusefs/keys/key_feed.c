@@ -1,5 +1,6 @@
 #include "fusefs/keys/key_feed.h"
 
+#include "fusefs/keys/key_prefix.h"
 #include "fusefs/read/range_impl.h"
 #include "fusefs/watch/watch_impl.h"
 
@@ -39,17 +40,27 @@ void key_feeds_save(struct fs *fs)
 	LIST_FOREACH(pos, &fs->handles) {
 		const struct handle *h = LIST_ENTRY(pos, struct handle, link);
 
-		if (!h->key || h->mode != READ_WINDOW || !window_of(h)->key.watch.fire ||
-		    handle_is_gone(h))
+		if (!h->key || handle_is_gone(h))
 			continue;
-		save_quiet_end(fs, h);
-		timer_arm_by(fs->be.timers, &fs->key_timer, fs->be.timers->now_ms + SAVE_MS);
+		if (h->mode == READ_PREFIX)
+			key_prefix_save_idle(fs, h);
+		else if (h->mode == READ_WINDOW && window_of(h)->key.watch.fire)
+			save_quiet_end(fs, h);
+		else
+			continue;
+		key_feeds_arm(fs);
 	}
 }
 
 static void on_save_timer(struct timer *t)
 {
 	key_feeds_save(CONTAINER_OF(t, struct fs, key_timer));
+}
+
+void key_feeds_arm(struct fs *fs)
+{
+	fs->key_timer.fire = on_save_timer;
+	timer_arm_by(fs->be.timers, &fs->key_timer, fs->be.timers->now_ms + SAVE_MS);
 }
 
 int key_feed_watch(struct fs *fs, struct handle *h)
@@ -60,8 +71,7 @@ int key_feed_watch(struct fs *fs, struct handle *h)
 		return 0;
 	if (!h->view.has_at)
 		h->key->read_suffixes |= (uint8_t)(1U << watch_suffix_of(&h->view, h->name));
-	fs->key_timer.fire = on_save_timer;
-	timer_arm_by(fs->be.timers, &fs->key_timer, fs->be.timers->now_ms + SAVE_MS);
+	key_feeds_arm(fs);
 	w->key.again = &fs->again;
 	w->key.waiting = &h->waiting;
 	w->key.watch.fire = on_records;

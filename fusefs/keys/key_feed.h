@@ -26,6 +26,8 @@ MUST_CHECK int key_feed_watch(struct fs *fs, struct handle *h);
 void key_feed_skip(const struct handle *h);
 /* Saves that knowledge of idle files, for a restart or a failover. It also runs periodically. */
 void key_feeds_save(struct fs *fs);
+/* Schedules that. */
+void key_feeds_arm(struct fs *fs);
 /* Moves feed.back over up to *n records of the key, and subtracts them. Returns -EINPROGRESS until
  * *n is 0. */
 MUST_CHECK int key_feed_back(const struct handle *h, int64_t *n);

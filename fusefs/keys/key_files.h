@@ -1,6 +1,7 @@
 /*
  * The files below topics/TOPIC/keys/. Each is a NODE_DATA of the key's partition, with handle.key
- * set. `all` is read by a window (key_feed.h), and written like a partition.
+ * set. `all` is read by a window (key_feed.h), and written like a partition. The
+ * values of a prefix (key_prefix.h) are a VIEW_KEY of all partitions.
  */
 #ifndef TOPICFS_FUSEFS_KEY_FILES_H
 #define TOPICFS_FUSEFS_KEY_FILES_H
@@ -38,7 +39,8 @@ static inline bool where_is_value(const struct where *w)
 MUST_CHECK static inline int key_check_open_file(const struct handle *h, struct be_why *why)
 {
 	// NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a file with a key has a topic.
-	if (!h->key || (h->topic->has_key_index && h->part == key_dir_part(h->key, h->topic)))
+	if (!h->key || (h->topic->has_key_index &&
+			(h->key->is_prefix || h->part == key_dir_part(h->key, h->topic))))
 		return 0;
 	*why = (struct be_why){ .text = "key.index was turned off while this file was open" };
 	return -EOPNOTSUPP;

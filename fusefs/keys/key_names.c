@@ -23,7 +23,7 @@ static int find_dir(struct fs *fs, const struct where *dir, const char *name, ui
 	else if (r == -EINVAL)
 		snprintf(why->text, sizeof(why->text),
 			 "this name starts with %%, so each further %% needs two hexadecimal "
-			 "digits");
+			 "digits, except for the last one of a prefix");
 	else if (r == -ENAMETOOLONG)
 		snprintf(why->text, sizeof(why->text), "a key in a path is limited to %u bytes",
 			 KEY_PATH_KEY_MAX);
@@ -97,6 +97,24 @@ static int find_file(struct fs_req *req, const struct where *dir, const char *na
 				      : find_value(req, &w, &view, name, ret_id, why);
 }
 
+/* The name has the grammar of `all`, but only two positions. */
+static int find_values(struct fs *fs, const struct where *dir, const char *name, uint64_t *ret_id,
+		       struct be_why *why)
+{
+	const struct where w = { .kind = NODE_DATA, .topic = dir->topic, .key = dir->key };
+	char as_all[NODE_NAME_MAX + 1];
+	struct view v;
+
+	snprintf(as_all, sizeof(as_all), "all%s", name + strlen("values"));
+	if (view_parse_key(as_all, &v) || !view_is_json(v.format) || (v.has_at && v.is_range) ||
+	    (v.from.kind != POSITION_EARLIEST && v.from.kind != POSITION_LATEST))
+		return why_fail(why, -ENOENT,
+				"a prefix has values.json, values@earliest.json and "
+				"values@latest.json, and the same in jsonl");
+	v.key_tag = dir->key->tag;
+	return node_new(fs, &w, &v, name, ret_id);
+}
+
 bool key_look_up(struct fs_req *req, const struct where *dir, const char *name, uint64_t *ret_id)
 {
 	struct be_why why = { 0 };
@@ -111,6 +129,8 @@ bool key_look_up(struct fs_req *req, const struct where *dir, const char *name, 
 		r = -ENAMETOOLONG;
 	else if (dir->kind == NODE_TOPIC)
 		*ret_id = node_dir_id(NODE_KEYS, dir->topic->serial);
+	else if (dir->key && dir->key->is_prefix && key_path_is_values(name, strlen(name)))
+		r = find_values(req->fs, dir, name, ret_id, &why);
 	else if (!dir->key || dir->key->is_partial)
 		r = find_dir(req->fs, dir, name, ret_id, &why);
 	else

@@ -39,6 +39,8 @@ static void choose_ops(const struct where *w, struct target *t)
 		break;
 	case NODE_DATA:
 	case NODE_KEY:
+	case NODE_KEYS:
+	case NODE_KEY_DIR:
 	case NODE_DELAY:
 	case NODE_PRODUCER:
 	case NODE_PRODUCERS:

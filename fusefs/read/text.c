@@ -46,6 +46,8 @@ static const char text_readme[] =
 	"  by-key/KEY      Appends records with this key.\n"
 	"  keys/KEY/value  With key.index=true, the key's latest value: use cat, >, cp and rm. "
 	"keys/KEY/all has its history.\n"
+	"  keys/%site5.%   Lists the keys with a prefix. Its values.json has their values, and "
+	"tail -f shows changes.\n"
 	"  after/10m       Appends records that work queues deliver ten minutes later.\n"
 	"  config, status  Settings as name=value lines; each partition's leader, offsets and "
 	"size.\n"

@@ -4,6 +4,8 @@
 #include "fusefs/socket/service_impl.h"
 
 #include "fusefs/groups/member_state.h"
+#include "fusefs/keys/key_list.h"
+#include "fusefs/keys/key_prefix.h"
 #include "fusefs/keys/key_writer.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/last_line.h"
@@ -17,6 +19,8 @@
 #define OPEN_FLAGS (O_ACCMODE | O_APPEND | O_NONBLOCK | O_TRUNC | O_SYNC | O_DSYNC)
 /* The size of one operation of FILES_GET and FILES_LIST. */
 #define CHUNK_LEN (128U * KIB)
+/* The most that a client without FILES_PAGED gets of a directory of keys. */
+#define UNPAGED_KEYS_MAX (8U * MIB)
 
 /* Each client owns its locks. A read without an owner would be taken for a page fault. */
 static uint64_t lock_owner(const struct client *c)
@@ -279,6 +283,8 @@ static void put_state(struct client *c)
 
 	if (h && h->is_socket_member)
 		h->ops->hand_over(c->fs, h, &(struct handover){ .member = &c->data });
+	else if (h && h->mode == READ_PREFIX)
+		key_prefix_put_position(h, &c->data);
 	if (c->data.len > FILES_DATA_MAX)
 		buf_reset(&c->data);
 }
@@ -340,10 +346,14 @@ static void ask_open(struct client *c)
 					  .state = (const uint8_t *)c->q.data.text,
 					  .state_len = c->q.data.len };
 	struct fs_args in = { FS_OPEN, .flags = c->flags };
+	struct where w;
 
 	buf_reset(&c->opening);
 	if (c->q.op == FILES_OPEN && c->q.size == FILES_RESUMABLE && !strcmp(c->name, "join"))
 		member_put_opening(&c->opening, &o);
+	if (c->q.op == FILES_OPEN && c->q.size == FILES_AT_KEY &&
+	    node_find(c->fs, c->node.id, &w) && w.key && w.key->is_prefix)
+		buf_put(&c->opening, c->q.data.text, c->q.data.len);
 	roaming_file_prepare(c);
 	in.data = (struct word){ (const char *)c->opening.data, c->opening.len };
 	if (buf_err(&c->opening))
@@ -408,7 +418,16 @@ void open_file_take_entries(struct client *c, struct word entries)
 
 static void on_listed(struct client *c)
 {
-	if (client_take(c) && c->value >= sizeof(struct dir_entry))
+	const bool has_more = client_take(c) && c->value >= sizeof(struct dir_entry);
+	const bool is_paged = c->q.mode == FILES_PAGED;
+
+	c->a.value = has_more && c->fh & KEY_LIST_FH_BIT &&
+		     c->data.len >= (is_paged ? CHUNK_LEN : UNPAGED_KEYS_MAX);
+	if (c->a.value && !is_paged) {
+		c->a.err = -EOVERFLOW;
+		c->message = strdup("this client cannot list so many keys: upgrade it");
+	}
+	if (has_more && !c->a.value && !buf_err(&c->data))
 		ask_entries(c);
 	else
 		client_ask(c, (struct fs_args){ FS_RELEASEDIR, .fh = c->fh }, on_released);
@@ -429,5 +448,5 @@ static void on_directory_opened(struct client *c)
 
 void open_file_list(struct client *c)
 {
-	client_ask(c, (struct fs_args){ .op = FS_OPENDIR }, on_directory_opened);
+	client_ask(c, (struct fs_args){ FS_OPENDIR, .data = c->q.data }, on_directory_opened);
 }

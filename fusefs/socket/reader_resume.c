@@ -1,11 +1,13 @@
 /*
  * The state of a reader; see reader_resume.h. It starts with the file's enum read_mode. A value
- * continues with its time and text. Any other reader continues with the times in its name, the
- * position of its sequential reader, and its range if it has one. Each put_ function defines the
- * layout of its part. A change of the layout needs a new version in thin_state.c.
+ * continues with its time and text, and the values of a prefix with a state of their own. Any other
+ * reader continues with the times in its name, the position of its sequential reader, and its range
+ * if it has one. Each put_ function defines the layout of its part. A change of the layout needs a
+ * new version in thin_state.c.
  */
 #include "fusefs/socket/reader_resume.h"
 
+#include "fusefs/keys/key_prefix.h"
 #include "fusefs/read/bytes.h"
 #include "fusefs/read/range_impl.h"
 #include "fusefs/read/window.h"
@@ -327,6 +329,10 @@ static void take_range(struct fs *fs, struct handle *h, struct cursor *c, int32_
 bool reader_put_state(const struct handle *h, size_t max_len, struct buf *out)
 {
 	buf_put_u8(out, (uint8_t)h->mode);
+	if (h->mode == READ_PREFIX) {
+		key_prefix_put_state(h, out);
+		return out->len <= max_len;
+	}
 	if (h->mode == READ_VALUE) {
 		const struct buf *text = h->priv;
 
@@ -388,6 +394,8 @@ int reader_take_state(struct fs *fs, struct handle *h, struct cursor *state, uin
 
 	if (r || frontier > NUMBER_MAX)
 		return r ?: -EBADMSG;
+	if (mode == READ_PREFIX)
+		return key_prefix_take_state(h, state, frontier);
 	if (mode == READ_VALUE) {
 		struct buf *text = h->priv;
 

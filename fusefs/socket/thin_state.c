@@ -252,10 +252,9 @@ static void describe_ends(struct client *c, struct thin_response *a, struct buf 
 	struct where w;
 
 	if (!node_find(c->fs, c->node.id, &w) || !w.topic || w.group || w.transaction ||
-	    where_is_gone(&w))
+	    where_is_gone(&w) || (w.key && w.key->is_partial))
 		return;
-	if (!(w.kind == NODE_DATA && !w.node->view.has_at) &&
-	    !(w.kind == NODE_KEY_DIR && !w.key->is_partial) &&
+	if (!(w.kind == NODE_DATA && !w.node->view.has_at) && w.kind != NODE_KEY_DIR &&
 	    !(w.kind == NODE_TOPIC && may_search(c, &w)))
 		return;
 	if (w.key)

@@ -208,10 +208,12 @@ void watch_on_lookup(struct fs_req *req, uint64_t nodeid, const struct where *w)
 
 	if (!all || !fs_is_from(fs, FROM_KERNEL) || watch_is_notifier(all, tid))
 		return;
+	if (w->key && w->key->is_partial)
+		return;
 	if (w->kind == NODE_DATA && !w->node->view.has_at) {
 		target.partition = watch_partition_of(&w->node->view);
 		target.suffix = watch_suffix_of(&w->node->view, w->node->name);
-	} else if (w->kind != NODE_TOPIC && (w->kind != NODE_KEY_DIR || w->key->is_partial)) {
+	} else if (w->kind != NODE_TOPIC && w->kind != NODE_KEY_DIR) {
 		return;
 	}
 	if (is_lister(all, tid))

@@ -63,7 +63,9 @@ static uint32_t data_max(const struct files_request *q)
 	if (q->op == FILES_OPEN && q->size == FILES_ROAMING)
 		return FILES_ROAMING_MAX;
 	if (q->op == FILES_OPEN)
-		return q->size == FILES_RESUMABLE ? FILES_DATA_MAX : 0;
+		return q->size == FILES_RESUMABLE || q->size == FILES_AT_KEY ? FILES_DATA_MAX : 0;
+	if (q->op == FILES_LIST)
+		return q->mode == FILES_PAGED ? NODE_NAME_MAX : 0;
 	return q->op == FILES_PUT || q->op == FILES_WRITE ? FILES_DATA_MAX : 0;
 }
 

@@ -35,7 +35,7 @@
  * it on a shared descriptor. It is ignored unless the peer is root or the broker's user. */
 #define FILES_AS_UID 1U
 /* As `flags` of a FILES_READ of size 0: returns the state of a `join` file, or nothing if its
- * member cannot be resumed. */
+ * member cannot be resumed. For the values of a prefix, it returns their position. */
 #define FILES_GET_STATE 1U
 /* As `size` of the FILES_OPEN of a `join` file: after a restart of the broker, the client opens the
  * file again with its last state as `data`, and continues as the same member. */
@@ -44,6 +44,11 @@
 #define FILES_ROAMING 2U
 /* The most data of such an open. */
 #define FILES_ROAMING_MAX (4U * FILES_DATA_MAX)
+/* As `size` of the FILES_OPEN of the values of a prefix: `data` is a position (key_position.h). */
+#define FILES_AT_KEY 3U
+/* As `mode` of FILES_LIST: a directory of keys is returned in pages. If the response's value is 1,
+ * the client repeats the request with the last name as `data`, on any connection. */
+#define FILES_PAGED 1U
 /* As `flags` of FILES_ACCESS from a thin client: the client is exiting, so the broker does not hold
  * its roaming files when their connections end. */
 #define FILES_LAST_REQUEST 1U

@@ -77,7 +77,14 @@ static bool do_write(struct job *j)
 
 static bool do_ls(struct job *j)
 {
-	return mount_list(&j->mount, &j->data, &j->refusal, j->path) && print_data(j);
+	char after[NAME_MAX + 1] = "";
+	bool good;
+
+	do
+		good = mount_list_page(&j->mount, &j->data, after, &j->refusal, j->path) &&
+		       print_data(j);
+	while (good && *after);
+	return good;
 }
 
 static bool do_mkdir(struct job *j)

@@ -345,10 +345,18 @@ bool mount_chown(const struct mount *m, uid_t uid, gid_t gid, struct refusal *r,
 	return call_path(m, path, q, NULL, r);
 }
 
-bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const char *path)
+bool mount_list_page(const struct mount *m, struct buf *out, char after[NAME_MAX + 1],
+		     struct refusal *r, const char *path)
 {
 	struct buf text = { 0 }, index = { 0 };
-	bool good = call_path(m, path, (struct files_request){ .op = FILES_LIST }, &text, r);
+	struct mount_call c = { .mount = m,
+				.path = path,
+				.q = { .op = FILES_LIST,
+				       .mode = FILES_PAGED,
+				       .pos = FILES_POS_CURRENT,
+				       .data = word_of(after) },
+				.out = &text };
+	bool good = try_call(&c, r);
 	const char **names;
 	size_t cnt;
 
@@ -361,13 +369,26 @@ bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const
 	}
 	names = (const char **)index.data;
 	cnt = index.len / sizeof(*names);
-	buf_sort(&index, sizeof(*names), order_str);
+	if (!*after && !c.value)
+		buf_sort(&index, sizeof(*names), order_str);
+	snprintf(after, NAME_MAX + 1, "%s", c.value && cnt ? names[cnt - 1] : "");
 	for (size_t i = 0; i < cnt; i++)
 		buf_printf(out, "%s\n", names[i]);
 	if (good && (buf_err(&index) || buf_err(out)))
 		good = refuse(r, ENOMEM, "not enough memory to list %s", path);
 	buf_fini(&index);
 	buf_fini(&text);
+	return good;
+}
+
+bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const char *path)
+{
+	char after[NAME_MAX + 1] = "";
+	bool good;
+
+	do
+		good = mount_list_page(m, out, after, r, path);
+	while (good && *after);
 	return good;
 }
 
@@ -421,6 +442,22 @@ struct mount_file *mount_file_open(const struct mount *m, int flags, struct refu
 
 	FORMAT_PATH(name, path);
 	return open_file(m, q, name, NULL, NULL, r);
+}
+
+struct mount_file *mount_values_open(const struct mount *m, const struct buf *position,
+				     struct refusal *r, const char *path, ...)
+{
+	const struct files_request q = { .op = FILES_OPEN,
+					 .flags = O_RDONLY | O_NONBLOCK,
+					 .size = FILES_AT_KEY,
+					 .data = word_of_buf(position) };
+	char name[FILES_PATH_LEN];
+
+	FORMAT_PATH(name, path);
+	if (!buf_err(position))
+		return open_file(m, q, name, NULL, NULL, r);
+	refuse(r, ENOMEM, "not enough memory to open %s", name);
+	return NULL;
 }
 
 struct mount_file *mount_file_query(const struct mount *m, const char *path, const struct buf *text,
@@ -529,6 +566,15 @@ int64_t mount_file_size(struct mount_file *f, struct refusal *r)
 	return call_file(f, (struct files_request){ .op = FILES_FSTAT }, NULL, r);
 }
 
+bool mount_file_state(struct mount_file *f, struct buf *out, struct refusal *r)
+{
+	const struct files_request q = { .op = FILES_READ,
+					 .flags = FILES_GET_STATE,
+					 .pos = FILES_POS_CURRENT };
+
+	return call_file(f, q, out, r) >= 0;
+}
+
 int mount_file_poll_fd(struct mount_file *f)
 {
 	if (!f)
@@ -596,12 +642,9 @@ struct mount_file *mount_join_open(const struct mount *m, const char *group, str
 
 void mount_join_save(struct mount_file *f)
 {
-	struct files_request q = { .op = FILES_READ,
-				   .flags = FILES_GET_STATE,
-				   .pos = FILES_POS_CURRENT };
 	struct buf state = { 0 };
 
-	if (call_file(f, q, &state, NULL) >= 0 && !buf_err(&state)) {
+	if (mount_file_state(f, &state, NULL)) {
 		buf_fini(&f->state);
 		f->state = state;
 	} else {

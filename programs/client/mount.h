@@ -108,6 +108,10 @@ bool mount_make(const struct mount *m, const struct buf *text, struct refusal *r
 		...) PRINTF_LIKE(4, 5);
 /* Appends the names in a directory, sorted, one per line. */
 bool mount_list(const struct mount *m, struct buf *out, struct refusal *r, const char *path);
+/* The same in pages, for a directory that may have keys. `after` is "" before the first call and
+ * after the last one. Keys that need several pages are in the order of their bytes. */
+bool mount_list_page(const struct mount *m, struct buf *out, char after[NAME_MAX + 1],
+		     struct refusal *r, const char *path);
 bool mount_chmod(const struct mount *m, mode_t mode, struct refusal *r, const char *path);
 /* An ID of -1 is not changed. */
 bool mount_chown(const struct mount *m, uid_t uid, gid_t gid, struct refusal *r, const char *path);
@@ -132,6 +136,12 @@ struct mount_file *mount_file_open(const struct mount *m, int flags, struct refu
  * be closed. */
 struct mount_file *mount_file_query(const struct mount *m, const char *path, const struct buf *text,
 				    size_t max, struct buf *out, struct refusal *r);
+/* Opens the values of a prefix at a position (lib/protocol/key_position.h). A read does not wait
+ * for changes. */
+struct mount_file *mount_values_open(const struct mount *m, const struct buf *position,
+				     struct refusal *r, const char *path, ...) PRINTF_LIKE(4, 5);
+/* Appends the file's FILES_GET_STATE to out. */
+bool mount_file_state(struct mount_file *f, struct buf *out, struct refusal *r);
 /* Closes the file, and returns whether close() has succeeded. r may be NULL. */
 bool mount_file_finish(struct mount_file *f, struct refusal *r);
 /* Accepts NULL. */

@@ -21,6 +21,10 @@ bool call_key_delete(struct request *q, struct answer *a);
 bool call_key_consume(struct request *q, struct answer *a);
 bool call_key_publish(struct request *q, struct answer *a);
 
+/* values.c */
+bool call_key_list(struct request *q, struct answer *a);
+bool call_value_list(struct request *q, struct answer *a);
+
 /* topic.c */
 bool call_topic_list(struct request *q, struct answer *a);
 bool call_topic_get(struct request *q, struct answer *a);

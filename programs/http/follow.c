@@ -20,7 +20,7 @@
 /* Makes a client reconnect after one second. */
 #define RETRY_LINE "retry: 1000\n"
 
-static struct stream *stream_new(struct request *q, const struct follow_query *query)
+struct stream *stream_new(struct request *q, const struct follow_query *query)
 {
 	struct stream *s = calloc(1, sizeof(*s));
 

@@ -49,7 +49,7 @@ void stream_put_id(struct stream *s)
 }
 
 /* Server-sent events need one "data:" line for each line of the text. */
-static void put_data(struct stream *s, struct word text)
+void stream_put_data(struct stream *s, struct word text)
 {
 	const char *p = text.text, *end = p + text.len;
 
@@ -97,7 +97,7 @@ static void put_message(struct stream *s, const struct place *place, struct word
 		stream_put_id(s);
 		if (s->filter)
 			buf_printf(&s->out, "scanned: %llu\n", (unsigned long long)s->scanned);
-		put_data(s, message);
+		stream_put_data(s, message);
 	}
 	if (matches < 0)
 		s->out.err = -ENOMEM;
@@ -124,7 +124,7 @@ void stream_put_error(struct stream *s, const struct refusal *r)
 	buf_init(&text);
 	problem_put(r, &text);
 	buf_put_str(&s->out, "event: error\n");
-	put_data(s, word_of_buf(&text));
+	stream_put_data(s, word_of_buf(&text));
 	buf_fini(&text);
 }
 
@@ -195,16 +195,22 @@ static bool take_event(struct stream *s)
 	return false;
 }
 
-static bool wait_alone(struct stream *s)
+enum wait_end stream_wait(struct stream *s, struct feed *feeds, unsigned cnt)
 {
-	const bool has_tail = s->tail.stream.file;
-	enum wait_end end = feeds_wait(has_tail ? &s->tail.stream : s->feeds, has_tail ? 1 : s->cnt,
-				       s->client_fd, s->q->http->quit_fd,
-				       clock_read_ms(CLOCK_MONOTONIC) + KEEPALIVE_MS);
+	const enum wait_end end = feeds_wait(feeds, cnt, s->client_fd, s->q->http->quit_fd,
+					     clock_read_ms(CLOCK_MONOTONIC) + KEEPALIVE_MS);
 
 	if (end == WAIT_TIMEOUT)
 		buf_put_str(&s->out, KEEPALIVE_COMMENT);
-	return end != WAIT_GONE;
+	return end;
+}
+
+static bool wait_alone(struct stream *s)
+{
+	const bool has_tail = s->tail.stream.file;
+
+	return stream_wait(s, has_tail ? &s->tail.stream : s->feeds, has_tail ? 1 : s->cnt) !=
+	       WAIT_GONE;
 }
 
 /* ---- Sharing a read ---- */
@@ -347,6 +353,8 @@ static bool advance(struct stream *s)
 		return wait_joined(s);
 	if (s->has_ended)
 		return false;
+	if (s->advance)
+		return s->advance(s);
 	if (!s->cnt && !s->tail.stream.file) {
 		reopen(s);
 	} else if (take_event(s)) {

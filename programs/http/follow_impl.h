@@ -24,6 +24,9 @@ struct stream {
 	char to[80];	    /* "..END" for a range, otherwise empty */
 	struct feed *feeds; /* owned */
 	unsigned cnt, turn;
+	/* If set, it takes each step towards new output, and returns false at the end (values.c).
+	 */
+	bool (*advance)(struct stream *s);
 	struct tail_source source;
 	struct buf sending; /* output that libmicrohttpd is taking */
 	size_t sent;
@@ -49,6 +52,8 @@ struct stream {
 
 /* ---- follow.c ---- */
 
+/* A stream without a position or open feeds. Fails with q->refusal. */
+struct stream *stream_new(struct request *q, const struct follow_query *query);
 /* Opens feeds at the stream's ID, as for a client that resumes. Fails with q->refusal. */
 bool stream_reopen(struct stream *s);
 
@@ -57,6 +62,9 @@ bool stream_reopen(struct stream *s);
 /* A partition's term of the checksum. It is 0 for offset 0, so partitions can be added. */
 uint64_t stream_hash_start(const struct stream *s, uint32_t partition);
 void stream_put_id(struct stream *s);
+void stream_put_data(struct stream *s, struct word text);
+/* Waits for one of these feeds. After WAIT_TIMEOUT, the output has a keep-alive comment. */
+enum wait_end stream_wait(struct stream *s, struct feed *feeds, unsigned cnt);
 void stream_put_error(struct stream *s, const struct refusal *r);
 void stream_close_files(struct stream *s);
 enum delivery_result stream_deliver(struct subscriber *subscriber, const struct delivery *d);

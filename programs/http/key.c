@@ -4,7 +4,6 @@
  */
 #include "programs/http/key.h"
 
-#include "lib/protocol/files.h"
 #include "lib/record/json_text.h"
 #include "lib/record/key_path.h"
 #include "programs/http/calls.h"
@@ -14,8 +13,6 @@
 #include <microhttpd.h>
 #include <unistd.h>
 
-/* Leaves room for "topics/" and a file's name in a path. */
-#define DIR_LEN_MAX (FILES_PATH_LEN - 192)
 #define BYTES_TYPE "application/octet-stream"
 
 /* `out` is empty, and has room for the text and a NUL. Returns false if an escape is invalid. */
@@ -44,13 +41,20 @@ static bool parse_key(struct request *q, struct request_key *k)
 	buf_printf(&k->dir, "%s/keys/", q->name);
 	key_path_put(&k->dir, k->bytes.data, k->bytes.len);
 	buf_put_u8(&k->dir, 0);
-	if (k->dir.len > DIR_LEN_MAX)
+	if (k->dir.len > KEY_DIR_LEN_MAX)
 		return refuse(&q->refusal, ENAMETOOLONG, "the key is too long after escaping");
 	k->is_base64 = !json_text_put(&k->json, k->bytes.data, k->bytes.len);
 	if (k->is_base64)
 		json_text_put_base64(&k->json, k->bytes.data, k->bytes.len);
 	return (!buf_err(&k->dir) && !buf_err(&k->json)) ||
 	       refuse(&q->refusal, ENOMEM, "not enough memory for the key");
+}
+
+void key_explain_refusal(struct request *q)
+{
+	if (q->refusal.err == EOPNOTSUPP)
+		refuse(&q->refusal, EOPNOTSUPP, "topic \"%s\" does not have key.index=true",
+		       q->name);
 }
 
 static bool call_with_key(struct request *q, struct answer *a,
@@ -62,9 +66,8 @@ static bool call_with_key(struct request *q, struct answer *a,
 	q->key = &k;
 	good = parse_key(q, &k) && call(q, a);
 	q->key = NULL;
-	if (!good && q->refusal.err == EOPNOTSUPP)
-		refuse(&q->refusal, EOPNOTSUPP, "topic \"%s\" does not have key.index=true",
-		       q->name);
+	if (!good)
+		key_explain_refusal(q);
 	buf_fini(&k.bytes);
 	buf_fini(&k.dir);
 	buf_fini(&k.json);

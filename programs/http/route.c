@@ -13,6 +13,9 @@ static const struct route routes[] = {
 	  "partition offset from to filter timeout max_messages group_id client_id decode sequence "
 	  "topic_instance",
 	  false, call_consume },
+	{ "GET", API "topics/*/keys", "prefix prefix_hex cursor max_keys", false, call_key_list },
+	{ "GET", API "topics/*/values", "prefix prefix_hex cursor max_messages from decode", false,
+	  call_value_list },
 	{ "GET", API "topics/*/keys/*/value", "decode", false, call_key_value },
 	{ "PUT", API "topics/*/keys/*/value", "", false, call_key_put },
 	{ "DELETE", API "topics/*/keys/*/value", "", false, call_key_delete },

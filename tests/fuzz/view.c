@@ -117,6 +117,7 @@ static void check_key(const char *name, const uint8_t *data, size_t len)
 {
 	uint8_t key[KEY_PATH_KEY_MAX];
 	struct buf path = { 0 };
+	struct key_path parsed;
 	struct view v;
 	size_t key_len;
 
@@ -127,6 +128,14 @@ static void check_key(const char *name, const uint8_t *data, size_t len)
 	buf_put_u8(&path, 0);
 	CHECK(!key_path_get((const char *)path.data, key, &key_len));
 	CHECK(key_len == len && (!len || !memcmp(key, data, len)));
+	/* No key has the name of a prefix. */
+	CHECK(key_path_parse(name, &parsed) || !parsed.is_prefix ||
+	      key_path_get(name, key, &key_len) == -EINVAL);
+	buf_reset(&path);
+	key_path_put_prefix(&path, data, len);
+	buf_put_u8(&path, 0);
+	CHECK(!key_path_parse((const char *)path.data, &parsed) && parsed.is_prefix);
+	CHECK(parsed.prefix_len == len && (!len || !memcmp(parsed.prefix, data, len)));
 	buf_fini(&path);
 }
 

@@ -99,6 +99,67 @@ def check_spellings():
             assert_eq(got, json.loads(take()["data"]))
 
 
+def pages(path, field):
+    found, cursor = [], ""
+    while cursor is not None:
+        page = web.get(path + (cursor and f"&cursor={cursor}")).json
+        assert 0 < len(page[field]) <= 3, page
+        found += page[field]
+        cursor = page["next_cursor"]
+    return found
+
+
+def check_prefix(prefix):
+    def put(key, value):
+        return publish(url(prefix + key).replace("/t/", "/wide/"), value)
+
+    def change(event):
+        message = json.loads(event["data"])
+        return message["key"].removeprefix(prefix.decode()), message["value"]
+
+    query = "?prefix_hex=" + prefix.hex()
+    for key in b"fedcba":
+        put(bytes([key]), "old")
+    put(b"b", "new")
+    put(b"c", None)
+    wanted = [("a", "old"), ("b", "new"), ("d", "old"), ("e", "old"), ("f", "old")]
+    assert_eq([{"key": prefix.decode() + key} for key, _ in wanted],
+              pages(f"topics/wide/keys{query}&max_keys=3", "keys"))
+    assert_eq([value for _, value in wanted],
+              [m["value"] for m in pages(f"topics/wide/values{query}&max_messages=3", "messages")])
+    with events("topics/wide/values" + query) as take:
+        first = take()
+    put(b"a", None)
+    # The values are those of the first attempt, so the client still learns of the deletion.
+    with events("topics/wide/values" + query, first["id"]) as take:
+        assert_eq(wanted, [change(take()) for _ in wanted])
+        assert_eq("ready", take()["event"])
+        assert_eq(("a", None), change(take()))
+        publish("topics/wide/keys/other", "x")
+        put(b"g", "live")
+        last = take()
+        assert_eq(("g", "live"), change(last))
+    put(b"h", "missed")
+    with (events("topics/wide/values" + query, last["id"]) as take,
+          events(f"topics/wide/values{query}&from=latest") as take_new):
+        assert_eq(("h", "missed"), change(take()))
+        put(b"i", "both")
+        assert_eq([("i", "both")] * 2, [change(take()), change(take_new())])
+    assert {"key_base64": "AP8="} in web.get("topics/wide/keys").json["keys"]
+    assert_eq([{"key": "a/../b"}], web.get("topics/wide/keys?prefix=a%2F.").json["keys"])
+    refused(400, web.get("topics/wide/keys?prefix=%00"), "prefix_hex")
+    refused(400, web.get("topics/wide/keys?cursor=k6"), "cursor")
+    return first["id"]
+
+
+def check_stale_resume(event_id):
+    for partition in range(5):
+        node.append("cluster/control", b"delete-records wide %d latest\n" % partition)
+    cluster.converge("wide")
+    refused(409, web.get("topics/wide/values", Accept="text/event-stream",
+                         **{"Last-Event-ID": event_id}), "start a new stream")
+
+
 def check_errors(key):
     refused(400, web.get(url("k" * 1025) + "/value"), "1024 bytes")
     refused(400, web.get("topics/t/keys/50%/value"), "escape")
@@ -109,12 +170,16 @@ def check_errors(key):
         for file in "value", "messages":
             refused(status, web.get(f"topics/{name}/keys/k/{file}"), regex)
         refused(status, web.post(f"topics/{name}/keys/k/messages", {"value": "x"}), regex)
+        for file in "keys", "values":
+            refused(status, web.get(f"topics/{name}/{file}"), regex)
         refused(status, web.ask("PUT", f"topics/{name}/keys/k/value", b"x"), regex)
     with contextlib.closing(web.another("user")) as user:
         for mode, reads, writes in (0o755, 200, 403), (0o733, 403, 201), (0o700, 403, 403):
             os.chmod(node.path("topics/t"), mode)
             for file in "value", "messages":
                 assert_eq(reads, user.get(f"{key}/{file}").status, f"{mode:o} {file}")
+            for file in "keys", "values?max_messages=1":
+                assert_eq(reads, user.get(f"topics/t/{file}").status, f"{mode:o} {file}")
             for query in "?expected_offset=0", "":
                 answer = user.post(f"{key}-{mode}/messages{query}", {"value": "x"})
                 assert_eq(writes, answer.status, f"{mode:o} {query} {answer}")
@@ -138,3 +203,4 @@ with Cluster() as cluster:
             check_value(url(f"value-{node.number}"))
             check_spellings()
             check_errors(url(f"key-{node.number}"))
+            check_stale_resume(check_prefix(b"site/\0%d." % node.number))

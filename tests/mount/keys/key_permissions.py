@@ -13,6 +13,9 @@ def as_writer():
         assert_errno("EACCES", os.stat, topic(f"t/keys/{key}/value"))
         assert_errno("EACCES", read, f"t/keys/{key}/value")
         assert not os.access(topic(f"t/keys/{key}/value"), os.F_OK)
+    for name in "t/keys", "t/keys/%k%":
+        assert_errno("EACCES", os.listdir, topic(name))
+    assert_errno("EACCES", read, "t/keys/%k%/values.json")
     with open(topic("t/keys/own/value"), "w", encoding="utf-8") as f:
         f.write("set")
     os.unlink(topic("t/keys/own/value"))
@@ -28,6 +31,18 @@ def as_reader():
         assert_errno("EACCES", open, topic(f"t/keys/{key}/value"), "wb")
 
 
+def lose_permission():
+    """The names of keys are records, so `describe` is not enough, even for an open listing."""
+    os.seteuid(1234)
+    listing, values = os.scandir(topic("t/keys")), os.open(topic("t/keys/%%/values.json"), 0)
+    os.seteuid(0)
+    append("../cluster/acls", b"deny User:1234 read topic t\n")
+    os.seteuid(1234)
+    assert_errno("EACCES", list, listing)
+    assert_errno("EACCES", os.read, values, 999)
+    assert_errno("EACCES", os.listdir, topic("t/keys"))
+
+
 if os.geteuid():
     skip("this case needs a second user")
 with Broker():
@@ -36,3 +51,4 @@ with Broker():
     Child(as_writer).result()
     os.chmod(topic("t"), 0o755)
     Child(as_reader).result()
+    Child(lose_permission).result()

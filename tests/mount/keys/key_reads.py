@@ -55,7 +55,8 @@ with Broker():
 
     assert_eq(b"", read("t/keys/none/all") + read("t/keys/none/all@-3.."))
     assert_errno("ENOENT", os.stat, topic("t/keys/none/value"))
-    assert_eq([[], ["all"]], [os.listdir(topic(name)) for name in ("t/keys", "t/keys/k0")])
+    assert_eq([sorted(KEYS), ["all"]],
+              [os.listdir(topic(name)) for name in ("t/keys", "t/keys/k0")])
     assert_errno("ENOENT", read, "t/keys/k0/all@soon")
     assert_errors_line("topics/t/keys/k0/all@soon: invalid position")
     assert_errno("EPERM", read, "t/by-key/k0")

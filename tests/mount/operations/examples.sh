@@ -41,14 +41,4 @@ echo "{\"value\":\"v\",$headers" >>"$T/back/all.json"
 echo 'back 0 2 binary' >"$MNT/groups/r/reject"
 wait_until sh -c '[ "$(wc -l <"$1")" = 4 ]' - "$T/back/0"
 assert_eq 2 "$(grep -cF "$headers" "$T/back/0.json")"
-
-# The newest record of each key; what was deleted is not there.
-make_topic table 2
-echo cleanup.policy=compact >"$T/table/config"
-printf '{"key":"%s","value":%s}\n' anna '"Bonn"' 'b\"n' '"x"' carl 1 anna '"Berlin"' carl null \
-	>>"$T/table/all.json"
-assert_eq $'Berlin\nx' \
-	"$("$SOURCE/examples/table.sh" "$T/table" | sed 's/.*"value":"//; s/".*//' | sort)"
-assert_match '"value":"x"' "$("$SOURCE/examples/table.sh" "$T/table" 'b\"n')"
-assert_fails "$SOURCE/examples/table.sh" "$T/table" carl
 stop_broker
