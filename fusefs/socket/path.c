@@ -224,6 +224,14 @@ static bool needs_only_lookup(const struct client *c)
 	       client_op(c) == THIN_LOOKUP || (op == FILES_OPEN && client_is_extended(c));
 }
 
+/* Whether a GETATTR of this directory would only repeat its lookup. */
+static bool has_no_barrier(uint64_t id)
+{
+	const uint64_t kind = id >> 56;
+
+	return id == NODE_TOPICS || kind == NODE_TOPIC || kind == NODE_KEYS || kind == NODE_KEY_DIR;
+}
+
 static void on_lookup(struct client *c)
 {
 	enum files_op op = c->q.op;
@@ -236,6 +244,8 @@ static void on_lookup(struct client *c)
 		client_finish(c, 0);
 	else if (is_at_end(c) && needs_only_lookup(c))
 		on_resolved(c);
+	else if (!is_at_end(c) && has_no_barrier(c->node.id))
+		walk(c);
 	else /* As on a mount, this passes the read barrier, which a lookup does not. */
 		client_ask(c, (struct fs_args){ .op = FS_GETATTR }, on_attr);
 }

@@ -83,10 +83,11 @@ static unsigned keys_of(struct admission *a, const struct mount *m, uint32_t uid
 static enum quota_key rate_of(const struct route *route)
 {
 	if (route->call == call_publish || route->call == call_producer_write ||
-	    route->call == call_key_publish)
+	    route->call == call_key_publish || route->call == call_key_put)
 		return QUOTA_PRODUCE;
 	if (route->call == call_consume || route->call == call_queue_receive ||
-	    route->call == call_key_consume || route->call == call_key_value)
+	    route->call == call_key_consume || route->call == call_key_value ||
+	    route->call == call_key_list || route->call == call_value_list)
 		return QUOTA_CONSUME;
 	return QUOTA_CONNECTIONS;
 }
@@ -150,7 +151,9 @@ bool admission_check(struct admission *a, struct request *q, const struct route 
 		     bool *ret_closes)
 {
 	uint32_t uid = q->user ? q->user->uid : a->own_uid;
-	unsigned keys = keys_of(a, &q->http->mount, uid, rate_of(route) == QUOTA_CONSUME);
+	/* That lookup would double the time of a value, which overdraws by at most one record. */
+	const bool reads = rate_of(route) == QUOTA_CONSUME && route->call != call_key_value;
+	unsigned keys = keys_of(a, &q->http->mount, uid, reads);
 	struct seat *s = keys ? get_seat(a) : pthread_getspecific(a->seat);
 	struct refusal r;
 
