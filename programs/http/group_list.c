@@ -92,7 +92,9 @@ static void take_state(const struct buf *state, struct group_summary *sum)
 	scan_init(&s, state->data, state->len);
 	scan_open(&s, '{');
 	while (scan_member(&s, &name)) {
-		if (scan_is(&name, "members")) {
+		/* Classic Kafka consumers follow, and replace, the member that stands for them. */
+		if (scan_is(&name, "members") || scan_is(&name, "kafka_members")) {
+			sum->member_cnt = 0;
 			for (scan_open(&s, '['); scan_element(&s) && scan_value(&s, &value);)
 				sum->member_cnt++;
 		} else if (scan_is(&name, "problems")) {

@@ -70,7 +70,7 @@ static int put_summary(struct lister *l, struct coord_group *g, struct buf *out)
 	if (l->topic && !s.lag.cnt)
 		return 0;
 	s.state = word_of(group_state_name(group_state(g->core)));
-	s.member_cnt = group_member_cnt(g->core);
+	s.member_cnt = coord_member_cnt(g);
 	coord_watch_check(g);
 	coord_put_problem_names(g, &l->who, &s.problems);
 	buf_printf(out, "%s/", g->be.name);

@@ -34,7 +34,7 @@ static void put_numbers(struct coordinator *c, struct buf *out, const char *name
 
 static uint64_t members(const struct coord_group *g)
 {
-	return group_member_cnt(g->core);
+	return coord_member_cnt(g);
 }
 
 static uint64_t rebalances(const struct coord_group *g)

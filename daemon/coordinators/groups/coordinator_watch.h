@@ -40,6 +40,8 @@ struct coord_who {
 /* Describes a member of the core. *hint speeds up a pass over all members; start with NULL. */
 void coord_who_of_view(const struct coord_group *g, const struct group_member_view *v,
 		       const struct roster_member **hint, struct coord_who *ret);
+/* Unlike group_member_cnt(), this counts each classic Kafka consumer. */
+uint32_t coord_member_cnt(const struct coord_group *g);
 /* Appends a struct coord_who for each member. */
 void coord_list_members(const struct coord_group *g, struct buf *out);
 /* Appends a pointer to each partition that the member is assigned. */

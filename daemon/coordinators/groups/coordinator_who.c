@@ -76,6 +76,11 @@ static bool has_classic_members(const struct coord_group *g)
 	return g->kafka.roster.kind == ROSTER_CLASSIC && g->kafka.roster.cnt;
 }
 
+uint32_t coord_member_cnt(const struct coord_group *g)
+{
+	return has_classic_members(g) ? g->kafka.roster.cnt : group_member_cnt(g->core);
+}
+
 static struct coord_who who_of_classic(const struct coord_group *g, const struct roster_member *m)
 {
 	struct coord_who who = { .id = text_of(m, MEMBER_ID),
