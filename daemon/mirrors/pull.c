@@ -159,6 +159,13 @@ static bool has_old_tail(struct pull *p, const struct mirror_demotion *d)
 	return epoch >= 0 && epoch <= d->sealed_epoch;
 }
 
+/* The source goes on without being asked, so its last known end would understate the lag. */
+static void pause_pull(struct pull *p)
+{
+	set_phase(p, PULL_IDLE);
+	p->source_end = -1;
+}
+
 static int advance(struct pull *p, struct be_why *why)
 {
 	const struct metadata_mirror *m = pull_metadata(p)->mirror;
@@ -191,7 +198,7 @@ static int advance(struct pull *p, struct be_why *why)
 			  "this replica has records from before the demotion: fail over to keep "
 			  "them, or delete the topic to copy it again");
 	else if (mode == MODE_PAUSE)
-		set_phase(p, PULL_IDLE);
+		pause_pull(p);
 	else if (r || !p->link->channel.process)
 		return r ? r : -EAGAIN;
 	else

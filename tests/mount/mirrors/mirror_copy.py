@@ -41,6 +41,7 @@ with Site("a") as a, Site("b") as b:
     link.wait_state("orders", "paused", "paused", "paused")
     await_problem("mirror-paused", "topics/orders", mount=mirror.mnt)
     source.append("topics/orders/2", b"while paused\n")
+    link.wait(lambda: [row["lag"] for row in link.rows("orders")] == [""] * 3, "an unknown lag")
     source.append("topics/billing.eu/0", b"later\n")
     link.wait_copied(a, "billing.eu")
     assert_eq(1, b.ends("orders")[2])
