@@ -108,16 +108,31 @@ static int find_node(struct control *c, const char *word, uint32_t *ret)
 	return 0;
 }
 
+static int find_old_replicas(struct control *c, const struct be_partition *p,
+			     uint32_t ret_nodes[FACTOR_MAX])
+{
+	const struct metadata *md = host_metadata(&c->b->host);
+	const struct metadata_topic *t = metadata_find_topic_id(md, p->topic->id);
+
+	if (t && t->partitions && metadata_revert(md, t, p->number, ret_nodes))
+		return 0;
+	return why_fail(c->why, -EINVAL, "partition %u of %.250s is not being reassigned",
+			p->number, p->topic->name);
+}
+
 /* Without a cluster, the only valid assignment is this broker, and nothing changes. */
 static int reassign(struct control *c, char **args)
 {
 	struct metadata_assign a = { 0 };
-	char *rest = NULL, *word = strtok_r(args[2], ",", &rest);
+	const bool cancels = !strcmp(args[2], "cancel");
+	char *rest = NULL, *word = cancels ? NULL : strtok_r(args[2], ",", &rest);
 	struct be_partition *p;
 	int err = check_cluster(c, ACL_ALTER);
 
 	if (!err)
 		err = find_partition(c, args[0], args[1], &p);
+	if (!err && cancels)
+		err = find_old_replicas(c, p, a.nodes);
 	for (unsigned i = 0; !err && word; i++, word = strtok_r(NULL, ",", &rest)) {
 		if (i == FACTOR_MAX)
 			return why_fail(c->why, -EINVAL, "a partition can have at most %u replicas",
@@ -545,7 +560,7 @@ static const struct control_command {
 	{ "prepare-stop", 1, "prepare-stop [force|cancel]", prepare_stop },
 	{ "pressure", 4, "pressure kafka|http REDUCED DELAYED CLOSED", pressure },
 	{ "purge", 1, "purge ENTRY|all", reject_trash },
-	{ "reassign", 3, "reassign TOPIC PARTITION ID,...", reassign },
+	{ "reassign", 3, "reassign TOPIC PARTITION ID,...|cancel", reassign },
 	{ "rebalance", 1, "rebalance [dry-run|cancel]", rebalance },
 	{ "reload", 0, "reload", reload },
 	{ "reload-result", 0, "reload-result", reload_result },

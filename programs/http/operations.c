@@ -33,19 +33,24 @@ static bool take_reassignment(struct request *q, struct buf *out)
 	uint64_t partition = UINT64_MAX;
 	struct scan_value name, v;
 	struct buf replicas = { 0 };
+	bool cancels = false;
 	struct scan s;
 
 	scan_init(&s, q->body.data, q->body.len);
 	for (scan_open(&s, '{'); scan_member(&s, &name);) {
 		if (scan_is(&name, "replicas"))
 			take_replicas(&s, &replicas);
+		else if (scan_is(&name, "cancel"))
+			cancels = scan_value(&s, &v) && v.type == SCAN_BOOL && *v.text == 't';
 		else if (!scan_is(&name, "partition"))
-			scan_fail(&s, "unknown field; expected partition or replicas");
+			scan_fail(&s, "unknown field; expected partition, replicas or cancel");
 		else if (scan_value(&s, &v) && !scan_uint(&v, PARTITION_CNT_MAX - 1, &partition))
 			scan_fail(&s, "partition must be a valid partition number");
 	}
-	if (scan_end(&s) && (partition == UINT64_MAX || !replicas.len))
-		scan_fail(&s, "partition and replicas are required");
+	if (scan_end(&s) && (partition == UINT64_MAX || !replicas.len != cancels))
+		scan_fail(&s, "partition and either replicas or cancel are required");
+	if (cancels)
+		buf_put_str(&replicas, "cancel");
 	buf_printf(out, "reassign %s %llu ", q->name, (unsigned long long)partition);
 	buf_put(out, replicas.data, replicas.len);
 	buf_put_u8(out, '\n');
