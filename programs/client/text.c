@@ -49,6 +49,7 @@ void status_sum_add(struct status_sum *s, struct word line)
 	s->offline += word_is(state, "offline");
 	s->stale += state.len && !word_is(state, "offline");
 	s->records += end - word_uint(text_value(line, "start"));
+	s->is_compacted |= text_status_value(line, "cleaned").len > 0;
 	s->appended += end;
 	s->bytes += size;
 	s->disk_bytes += local.len ? word_uint(local) : size;

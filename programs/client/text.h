@@ -14,7 +14,7 @@ struct word text_status_value(struct word line, const char *name);
 /* The totals of some partitions. An unknown size counts as 0. */
 struct status_sum {
 	uint64_t partitions, replicas, under_replicated, offline, stale, records, appended, bytes;
-	bool is_tiered;
+	bool is_tiered, is_compacted;
 	uint64_t local_bytes, remote_bytes, upload_lag_bytes;
 	uint64_t disk_bytes; /* local_bytes of a tiered partition, and the size of any other */
 };

@@ -37,6 +37,7 @@ INCLUDE_SCRIPT(format);
 INCLUDE_SCRIPT(group);
 INCLUDE_SCRIPT(groups);
 INCLUDE_SCRIPT(json);
+INCLUDE_SCRIPT(keys);
 INCLUDE_SCRIPT(letters);
 INCLUDE_SCRIPT(link);
 INCLUDE_SCRIPT(linkcommands);
@@ -84,6 +85,7 @@ static const struct asset assets[] = {
 	SCRIPT(group),
 	SCRIPT(groups),
 	SCRIPT(json),
+	SCRIPT(keys),
 	SCRIPT(letters),
 	SCRIPT(link),
 	SCRIPT(linkcommands),

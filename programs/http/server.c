@@ -14,6 +14,7 @@
 #include "programs/http/follow.h"
 #include "programs/http/guard.h"
 #include "programs/http/limits.h"
+#include "programs/http/once.h"
 #include "programs/http/route.h"
 #include "programs/http/upgrade.h"
 #include "programs/security/certificate.h"
@@ -427,7 +428,7 @@ static bool begin(struct server *s, struct exchange *x, struct conn *c, const ch
 	MHD_get_connection_values(q->connection, MHD_GET_ARGUMENT_KIND, on_arg, x);
 	return !q->refusal.status && (x->route->is_open || guard_user(q)) &&
 	       claim_connection(s, x, c) && guard_origin(q, method) && guard_head(q, method) &&
-	       guard_body(q, method, path) && check_encoding(x);
+	       guard_body(q, method, path) && check_encoding(x) && once_check(q);
 }
 
 static bool take_body(struct server *s, struct exchange *x, const char *data, size_t len)

@@ -150,6 +150,8 @@ static void put_sum(const struct status_sum *s, struct word first, const struct 
 		   (unsigned long long)s->bytes);
 	if (check && mount_hides(check, "topics", word_of(name)))
 		buf_put_str(out, ",\"denied\":true");
+	if (s->is_compacted)
+		buf_put_str(out, ",\"compacted\":true");
 	if (s->offline)
 		buf_printf(out, ",\"offline\":%llu", (unsigned long long)s->offline);
 	if (s->stale)

@@ -2,17 +2,62 @@
 #include "programs/client/text.h"
 #include "programs/http/calls.h"
 
+#include "lib/base/duration.h"
 #include "lib/base/name.h"
 #include "lib/base/rfc3339.h"
 
 #include <errno.h>
 #include <unistd.h>
 
-/* An entry is called NAME@NUMBER. */
-static bool put_entry(struct request *q, const char *dir, struct word entry, struct buf *out)
+/* The entries of one kind. */
+struct shelf {
+	const char *dir;
+	bool has_topics;
+	int64_t retention_ms; /* 0 if it is unknown or practically unlimited */
+};
+
+static int64_t read_retention_ms(const struct mount *m)
 {
-	const char *at = memrchr(entry.text, '@', entry.len);
+	struct buf settings = { 0 };
+	struct word line;
+	uint64_t ms = 0;
+
+	if (mount_read(m, &settings, &(struct refusal){ 0 }, "cluster/settings"))
+		for (size_t pos = 0; !ms && text_line(&settings, &pos, &line);)
+			ms = word_uint(text_value(line, "trash.retention.ms"));
+	buf_fini(&settings);
+	return ms <= DURATION_MAX_MS ? (int64_t)ms : 0;
+}
+
+static void put_time(const char *name, int64_t ms, struct buf *out)
+{
 	char time[RFC3339_LEN + 1];
+
+	rfc3339_encode(ms, time);
+	buf_printf(out, ",\"%s\":\"%s\"", name, time);
+}
+
+/* The size is left out if the user may not see it, or if a partition does not know its own. */
+static void put_size(const struct mount *m, const char *dir, struct word entry, struct buf *out)
+{
+	struct status_sum sum = { 0 };
+	struct buf status = { 0 };
+	struct word line;
+
+	if (!mount_hides(m, dir, entry) &&
+	    mount_read(m, &status, &(struct refusal){ 0 }, "%s/%.*s/status", dir, (int)entry.len,
+		       entry.text))
+		for (size_t pos = 0; text_line(&status, &pos, &line);)
+			status_sum_add(&sum, line);
+	if (sum.partitions && !sum.offline && !sum.stale)
+		buf_printf(out, ",\"bytes\":%llu", (unsigned long long)sum.bytes);
+	buf_fini(&status);
+}
+
+/* An entry is called NAME@NUMBER. */
+static bool put_entry(struct request *q, const struct shelf *s, struct word entry, struct buf *out)
+{
+	const char *at = memrchr(entry.text, '@', entry.len), *dir = s->dir;
 	struct refusal r = { 0 };
 	struct mount_attr attr;
 
@@ -22,37 +67,44 @@ static bool put_entry(struct request *q, const char *dir, struct word entry, str
 			q->refusal = r;
 		return r.err == ENOENT;
 	}
-	rfc3339_encode(attr.modified_ms, time);
 	buf_put_str(out, out->data[out->len - 1] == '[' ? "{\"entry\":" : ",{\"entry\":");
 	word_put(entry, out);
 	buf_put_str(out, ",\"name\":");
 	word_put((struct word){ entry.text, at ? (size_t)(at - entry.text) : 0 }, out);
-	buf_printf(out, ",\"deleted\":\"%s\"}", time);
+	put_time("deleted", attr.modified_ms, out);
+	if (s->retention_ms)
+		put_time("expires", attr.modified_ms + s->retention_ms, out);
+	if (s->has_topics)
+		put_size(&q->http->mount, dir, entry, out);
+	buf_put_u8(out, '}');
 	return true;
 }
 
-static bool put_entries(struct request *q, const char *dir, bool hides, struct buf *out)
+/* As in the other lists, a user sees all topics, but only the groups that it may read. */
+static bool put_entries(struct request *q, const struct shelf *s, struct buf *out)
 {
+	const bool hides = q->user && !s->has_topics;
 	const struct mount *m = &q->http->mount;
 	struct buf names = { 0 };
-	bool good = mount_list(m, &names, &q->refusal, dir);
+	bool good = mount_list(m, &names, &q->refusal, s->dir);
 	struct word entry;
 
 	for (size_t pos = 0; good && !buf_err(out) && text_line(&names, &pos, &entry);)
-		good = (hides && mount_hides(m, dir, entry)) || put_entry(q, dir, entry, out);
+		good = (hides && mount_hides(m, s->dir, entry)) || put_entry(q, s, entry, out);
 	buf_fini(&names);
 	return good;
 }
 
-/* As in the other lists, a user sees all topics, but only the groups that it may read. */
 bool call_trash_list(struct request *q, struct answer *a)
 {
+	const int64_t retention_ms = read_retention_ms(&q->http->mount);
 	bool good;
 
 	buf_put_str(&a->body, "{\"topics\":[");
-	good = put_entries(q, "trash/topics", false, &a->body);
+	good = put_entries(q, &(struct shelf){ "trash/topics", true, retention_ms }, &a->body);
 	buf_put_str(&a->body, "],\"groups\":[");
-	good = good && put_entries(q, "trash/groups", q->user, &a->body);
+	good = good &&
+	       put_entries(q, &(struct shelf){ "trash/groups", false, retention_ms }, &a->body);
 	buf_put_str(&a->body, "]}\n");
 	return good;
 }
