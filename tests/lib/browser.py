@@ -41,7 +41,7 @@ const kinds = { button: "button, a, summary", field: "input, select, textarea", 
 const named = (e) => e.getAttribute("aria-label")
   ?? (kind === "field" ? [...(e.labels ?? [])].map((l) => l.textContent).join(" ") : e.textContent);
 const found = [...top.querySelectorAll(kinds[kind])].filter((e) => e.checkVisibility()
-  && !e.disabled && !e.closest("[inert]")
+  && !e.disabled && e.ariaDisabled !== "true" && !e.closest("[inert]")
   && (kind === "any" ? named(e).includes(name) : named(e).trim() === name));
 return found.at(kind === "any" ? -1 : 0) ?? null;
 """

@@ -1,7 +1,7 @@
 // The access pages: the user's account, the lists of users, ACLs and quotas, and the audit topic.
 
 import { aclList } from "./acls.js";
-import { get, request, topicPath } from "./api.js";
+import { get, getText, topicPath } from "./api.js";
 import { browser } from "./browse.js";
 import { el, stay, table, update, user } from "./dom.js";
 import { count, span } from "./format.js";
@@ -18,6 +18,7 @@ const TABS = { account: "Account", users: "Users", acls: "ACLs", quotas: "Quotas
 
 function signOut() {
   sessionStorage.removeItem("token");
+  sessionStorage.removeItem("refresh");
   location.reload();
 }
 
@@ -75,7 +76,7 @@ function listView(page, list) {
 
 /* The name has a suffix if an ordinary topic had the usual name first. */
 async function auditTopic(signal) {
-  const metrics = await (await request("/metrics", { signal })).text();
+  const metrics = await getText("/metrics", signal);
   return /^topicfs_audit_pending_records\{topic="([^"]+)"\}/m.exec(metrics)?.[1];
 }
 

@@ -1,7 +1,8 @@
 // The list of ACLs, and the dialog that adds or replaces rules.
 
-import { send } from "./api.js";
-import { checkbox, confirmRemoval, field, openDialog, rowButton } from "./dialog.js";
+import { get, send } from "./api.js";
+import { checkbox, confirmIfNeeded, confirmRemoval, field, openDialog, rowButton }
+  from "./dialog.js";
 import { el, say, user } from "./dom.js";
 
 const COMMON = ["describe", "describe-configs", "alter-configs", "all"];
@@ -54,7 +55,9 @@ function ruleForm(old) {
     name.disabled = places.match.hidden || match.value === "all";
     places.name.hidden = name.disabled;
     boxes.forEach((box, i) => {
-      box.disabled = !OPERATIONS[type.value].includes(box.value) && !box.defaultChecked;
+      // An existing rule may have an operation that the form does not offer for its type.
+      box.disabled = !OPERATIONS[type.value].includes(box.value)
+        && !(box.defaultChecked && type.value === old.resource_type);
       labels[i].hidden = box.disabled;
     });
   };
@@ -79,16 +82,40 @@ function ruleForm(old) {
   return { nodes, read };
 }
 
+const LOCKOUT = "You will no longer be allowed to change users and ACLs, and cannot undo this.";
+
+/* Whether the change takes the permission to alter the cluster from the user who makes it. */
+async function locksOut(added, removed) {
+  if (![...added, ...removed].some((rule) => rule.resource_type === "cluster")) return false;
+  const [me, { users }, { acls }] = await Promise.all(["me", "users", "acls"].map((p) => get(p)));
+  const gids = [me.gid, ...users.find(({ name }) => name === me.name)?.groups ?? []].map(String);
+  const isMine = (rule) => {
+    const [, kind, name] = /^(\w*):?(.*)/.exec(rule.principal);
+    return rule.resource_type === "cluster" && ["alter", "all"].includes(rule.operation)
+      && (kind === "User" ? ["*", me.name, String(me.uid)].includes(name)
+        : gids.includes(name) === (kind === "Group"));
+  };
+  const allows = (rules) => String([...new Set(rules.filter(isMine).map((r) => r.permission))])
+    === "allow";
+  const gone = removed.map(textOf);
+  return me.uid !== 0 && allows(acls)
+    && !allows([...acls.filter((rule) => !gone.includes(textOf(rule))), ...added]);
+}
+
 /* Adds the new rules before it removes the old one, so that a denial has no gap. */
 async function edit(page, old = null) {
   const form = ruleForm(old);
   const submit = async () => {
     const acls = form.read();
-    await send("POST", "acls", { acls });
-    if (!old || acls.some((rule) => textOf(rule) === textOf(old))) return;
-    await send("POST", "acls/delete", { acls: [old] }).catch((error) => {
-      throw new Error(`Added the new ACL, but removing the old one failed: ${error.message}`);
-    });
+    const removed = !old || acls.some((rule) => textOf(rule) === textOf(old)) ? [] : [old];
+    const change = async () => {
+      await send("POST", "acls", { acls });
+      if (removed.length) await send("POST", "acls/delete", { acls: removed }).catch((error) => {
+        throw new Error(`Added the new ACL, but removing the old one failed: ${error.message}`);
+      });
+    };
+    if (!await confirmIfNeeded("Lock yourself out?", await locksOut(acls, removed) ? [LOCKOUT] : [],
+      "Save anyway", change)) throw new Error("Nothing was changed.");
   };
   if (!await openDialog(old ? "Edit ACL" : "New ACL", form.nodes,
     old ? "Save changes" : "Add ACL", submit)) return;
@@ -96,11 +123,12 @@ async function edit(page, old = null) {
   page.refresh();
 }
 
-function remove(page, rule) {
-  return confirmRemoval(page, "ACL", textOf(rule), rule.permission === "deny"
-    ? "Removing a deny rule can give users access."
-    : "Clients that depend on this rule lose access at once.",
-  () => send("POST", "acls/delete", { acls: [rule] }));
+async function remove(page, rule) {
+  const effect = rule.permission === "deny" ? "Removing a deny rule can give users access."
+    : "Clients that depend on this rule lose access at once.";
+  await confirmRemoval(page, "ACL", textOf(rule),
+    [effect, await locksOut([], [rule]) && el("strong.bad", {}, ` ${LOCKOUT}`)],
+    () => send("POST", "acls/delete", { acls: [rule] }));
 }
 
 function row(rule, page) {
@@ -111,7 +139,8 @@ function row(rule, page) {
     el("td", {}, rule.operation), el("td", {}, rule.resource_type),
     el("td.name", {}, user(patternOf(rule) || "–")),
     el("td.actions", {}, rowButton("Edit", textOf(rule), () => edit(page, rule)),
-      rowButton("Remove", textOf(rule), () => remove(page, rule))));
+      rowButton("Remove", textOf(rule), () => remove(page, rule)
+        .catch((error) => say(error.message, true)))));
 }
 
 export const aclList = {

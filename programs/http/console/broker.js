@@ -3,7 +3,7 @@
 import { get } from "./api.js";
 import { el, stay, table } from "./dom.js";
 import { bytes, count, plural } from "./format.js";
-import { moveButton, operationTable } from "./moves.js";
+import { moveButton, operationView } from "./moves.js";
 import { tile } from "./overview.js";
 import { topicLink } from "./topics.js";
 
@@ -16,12 +16,12 @@ function role(p, id) {
 }
 
 export async function broker(page, name) {
-  const id = Number(name);
+  const id = Number(name), operationTable = operationView(page);
   const search = el("input", { type: "search", placeholder: "Search topics",
     "aria-label": "Search topics", oninput: page.refresh });
   return async () => {
-    const [cluster, { operations }] = await Promise.all([
-      get("cluster", page.signal), get("cluster/operations", page.signal)]);
+    const [cluster, { operations }, { problems }] = await Promise.all(
+      ["cluster", "cluster/operations", "health"].map((path) => get(path, page.signal)));
     const self = cluster.brokers.find((one) => one.id === id);
     if (!self) throw new Error(`There is no broker ${name}.`);
     const all = cluster.partitions.filter((p) => p.replicas.includes(id));
@@ -46,7 +46,7 @@ export async function broker(page, name) {
         [el("dt", {}, label), el("dd", {}, value || "–")])),
       el("section", {}, el("h2", {}, "Partition moves"), operationTable(operations.filter((one) =>
         one.broker === id || one.replicas?.includes(id)
-        || hosted.has(`${one.topic}/${one.partition}`)))),
+        || hosted.has(`${one.topic}/${one.partition}`)), cluster, problems)),
       el("section", {}, el("div.head", {}, el("h2", {}, "Replicas"), stay(search)),
         table("Replicas", ["Partition", "Role", "Brokers", { text: "Size", isNumber: true },
           ...canMove ? ["Action"] : []], found.slice(0, ROWS_MAX).map((p) => el("tr", {},

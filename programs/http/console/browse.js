@@ -1,11 +1,11 @@
 // The record browser: reads a topic from a position, searches and filters it, or follows it live.
 
-import { el } from "./dom.js";
+import { el, say } from "./dom.js";
 import { exportResult } from "./export.js";
 import { count, plural } from "./format.js";
 import { recordRow } from "./record.js";
 import { search } from "./search.js";
-import { searchForm } from "./searchform.js";
+import { remember, searchForm } from "./searchform.js";
 
 const PAGE = 50;
 const ROWS_MAX = 500;
@@ -56,38 +56,51 @@ function isSearch(what) {
 }
 
 function summary({ found, seen, isIndexed }, what, isNewest) {
-  const source = isIndexed ? "the key index" : `${count(seen)} scanned`;
-  return plural(found, "record") + (isSearch(what) ? ` found in ${source}` : "")
+  const source = isIndexed ? " in the key index" : seen >= 0 ? ` in ${count(seen)} scanned` : "";
+  return plural(found, "record") + (isSearch(what) ? ` found${source}` : "")
     + (isNewest && found > ROWS_MAX ? `; showing the newest ${ROWS_MAX}` : "");
 }
 
 // ---- Display modes. view comes from browser(), and what is the query ----
 
-/* Shows the newest records first. back is the number of records to scan. To continue a search that
+/* Shows the newest records first. back is the number of offsets to scan. To continue a search that
  * was stopped, news is its last report and newest has its matches. */
 async function showNewest(view, what, back, news = undefined, newest = []) {
+  const isResumed = Boolean(news), max = isSearch(what) ? ROWS_MAX : what.rowCnt;
+  view.remember(what, isSearch(what) ? { back } : { rows: max > PAGE && max });
+  view.back = back;
   view.resume = (signal) => showNewest(view, { ...what, signal }, back, news, newest);
   for await (news of search(view.topic, { ...what, from: `-${back}` }, news)) {
     view.offerScan(news.isIndexed);
-    newest = newest.concat(news.records).slice(-ROWS_MAX);
+    newest = newest.concat(news.records);
+    // The partitions of a resumed stream take turns.
+    if (isResumed) newest.sort((a, b) => a.timestamp.localeCompare(b.timestamp));
+    newest = newest.slice(-max);
     if (isSearch(what) && news.records.length) view.list.replace(newest.toReversed(), what.find);
     view.setStatus(`${summary(news, what, true)} …`,
       news.seen / Math.min(back, view.total(what.partition)));
   }
-  view.list.replace(newest.toReversed(), what.find);
-  view.setStatus(summary(news, what, true));
-  // A compacted range has fewer records than offsets.
+  await view.isKnown;
+  what.signal.throwIfAborted();
   const isAll = news.seen < back && (news.isIndexed || back >= view.total(what.partition));
-  if (isAll || newest.length === ROWS_MAX) return;
-  view.offerMore(isSearch(what) ? "Search further back" : "Show more", (signal) =>
-    showNewest(view, { ...what, signal }, back * (isSearch(what) ? 10 : 2)));
+  // A compacted range has fewer records than offsets.
+  if (!isAll && !isSearch(what) && newest.length < max) return showNewest(view, what, back * 8);
+  view.list.replace(newest.toReversed(), what.find);
+  view.setStatus(summary(isSearch(what) ? news : { found: newest.length }, what, true));
+  if (newest.length === ROWS_MAX || (isAll && news.found <= max)) return undefined;
+  const rowCnt = Math.min(2 * max, ROWS_MAX);
+  return view.offerMore(isSearch(what) ? "Search further back" : "Show more", (signal) =>
+    showNewest(view, { ...what, rowCnt, signal }, isSearch(what) ? back * 10 : back * 2));
 }
 
 /* Shows records from a position. news is the last report of the previous page. */
 async function showFrom(view, what, news = undefined) {
+  view.remember(what, {});
   const isWhole = what.position === "earliest" && !what.to;
   view.resume = (signal) => showFrom(view, { ...what, signal }, news);
-  for await (news of search(view.topic, { ...what, from: what.position, max: PAGE }, news)) {
+  const isMerged = what.partition === null && view.partitions.length !== 1;
+  for await (news of search(view.topic, { ...what, from: what.position, max: PAGE, isMerged },
+    news)) {
     view.offerScan(news.isIndexed);
     view.list.append(news.records, what.find);
     view.setStatus(`${summary(news, what, false)} …`,
@@ -97,10 +110,13 @@ async function showFrom(view, what, news = undefined) {
   if (!news.isEnd) view.offerMore("Show more", view.resume);
 }
 
-/* Shows the newest records and adds new ones as they arrive. */
+/* Shows the newest records and adds new ones as they arrive. It starts as far back as the previous
+ * search, and so keeps those results. */
 async function showLive(view, what) {
+  const back = what.back || (isSearch(what) ? SEARCH_BACK : PAGE);
+  view.remember(what, { live: 1, back: what.back });
   view.list.clear();
-  for await (const news of search(view.topic, { ...what, from: `-${PAGE}`, isLive: true })) {
+  for await (const news of search(view.topic, { ...what, from: `-${back}`, isLive: true })) {
     view.offerScan(news.isIndexed);
     view.list.prepend(news.records.reverse(), what.find);
     view.setStatus(`${summary(news, what, true)}; live`);
@@ -109,8 +125,8 @@ async function showLive(view, what) {
 
 function showNew(view, what) {
   view.list.clear();
-  return what.position === null ? showNewest(view, what, isSearch(what) ? SEARCH_BACK : PAGE)
-    : showFrom(view, what);
+  return what.position !== null ? showFrom(view, what)
+    : showNewest(view, what, isSearch(what) ? what.back || SEARCH_BACK : what.rowCnt);
 }
 
 /* The state that the display modes share. run(how) cancels the read in flight and starts how(),
@@ -127,8 +143,12 @@ function viewOf(topic, live, summarize, scan) {
     el("button.small", { type: "button", onclick: scan }, "Scan instead"));
   const list = listing(topic, summarize);
   let reading = new AbortController();
+  const { promise: isKnown, resolve: onKnown } = Promise.withResolvers();
   const idle = () => {
     running.hidden = true;
+    // The button has stayed until now, so that it keeps the focus if it is offered again.
+    if (more.ariaDisabled === "true" && document.activeElement === more) list.node.focus();
+    more.hidden ||= more.ariaDisabled === "true";
     live.setAttribute("aria-pressed", "false");
   };
   const view = {
@@ -136,7 +156,14 @@ function viewOf(topic, live, summarize, scan) {
     list,
     nodes: [el("div.status", {}, status, running), indexNote, list.node, more],
     partitions: [],
+    isKnown, // resolves when there are partitions
     resume: null,
+    back: 0, // the depth of the last scan of the newest records
+    setPartitions(partitions) {
+      view.partitions = partitions;
+      onKnown();
+    },
+    remember: (what, rest) => remember(what, { scan: what.isScan && 1, ...rest }),
     total: (partition) => view.partitions.filter((p) => (partition ?? p.partition) === p.partition)
       .reduce((sum, p) => sum + p.end - p.start, 0),
     /* share is the part of the search that is done, if that is known. */
@@ -147,7 +174,8 @@ function viewOf(topic, live, summarize, scan) {
       else bar.removeAttribute("value");
     },
     offerMore(text, how) {
-      Object.assign(more, { hidden: false, textContent: text, onclick: () => view.run(how) });
+      Object.assign(more, { hidden: false, ariaDisabled: null, textContent: text,
+        onclick: () => more.ariaDisabled === "true" || view.run(how) });
     },
     offerScan(isIndexed) {
       indexNote.hidden = !isIndexed;
@@ -162,7 +190,8 @@ function viewOf(topic, live, summarize, scan) {
       reading.abort();
       reading = new AbortController();
       const { signal } = reading;
-      more.hidden = true;
+      more.ariaDisabled = "true";
+      more.hidden = document.activeElement !== more;
       indexNote.hidden = true;
       running.hidden = isLive;
       view.resume = null;
@@ -182,36 +211,54 @@ function viewOf(topic, live, summarize, scan) {
   return view;
 }
 
-/* Returns node (the form and the records), again() to reload, and setPartitions(partitions).
+/* A positive integer from the URL, or 0. */
+function numberIn(query, name, max) {
+  return Math.min(Math.max(Math.floor(Number(query.get(name))) || 0, 0), max);
+}
+
+/* Returns node (the form and the records), reload(), onPublished() and setPartitions(partitions).
  * example replaces the placeholder of the filter, and summarize is as for recordRow(). */
 export function browser(topic, page, { example, summarize } = {}) {
   const live = el("button", { type: "button", "aria-pressed": "false" }, "Follow live");
-  const view = viewOf(topic, live, summarize, () => {
-    const isLive = live.getAttribute("aria-pressed") === "true";
-    show(isLive ? showLive : showNew, isLive, true);
-  });
+  const isLive = () => live.getAttribute("aria-pressed") === "true";
+  const view = viewOf(topic, live, summarize, () => show(isLive(), { ...depth(), isScan: true }));
   let what = null;
-  const show = (how, isLive, isScan = false) => view.run(async (signal) => {
-    what = { ...form.read(), isScan };
-    await how(view, { ...what, signal });
-  }, isLive);
-  const again = () => show(showNew, false);
-  const save = el("button", { type: "button",
-    onclick: () => what && exportResult(topic, what, view.list.shown()) }, "Export");
-  const form = searchForm(page.query, [live, save], again);
+  const isShown = (other) => JSON.stringify(other.query) === JSON.stringify(what?.query);
+  const depth = () => ({ back: what && isSearch(what) ? view.back : 0, isScan: what?.isScan });
+  const show = (isFollowed, more = {}) => view.run(async (signal) => {
+    if (isFollowed) form.clearRange();
+    what = { ...form.read(), rowCnt: PAGE, ...more };
+    view.back = what.back ?? 0;
+    await (isFollowed ? showLive : showNew)(view, { ...what, signal });
+  }, isFollowed);
+  const save = () => {
+    try {
+      const wanted = form.read(), wasShown = isShown(wanted);
+      if (!wasShown) show(false);
+      exportResult(topic, what, wasShown ? view.list.shown() : null);
+    } catch (error) {
+      say(error.message, true);
+    }
+  };
+  const form = searchForm(page.query,
+    [live, el("button", { type: "button", onclick: save }, "Export")], () => show(false));
 
   if (example) form.node.querySelector("input.mono").placeholder = example;
   live.onclick = () => {
-    if (live.getAttribute("aria-pressed") === "true") view.stop();
-    else show(showLive, true);
+    if (!isLive()) return show(true, depth());
+    view.remember(what, { back: what.back });
+    return view.stop();
   };
   page.signal.addEventListener("abort", view.stop);
-  again();
+  show(page.query.has("live"), { isScan: page.query.has("scan"),
+    back: numberIn(page.query, "back", Number.MAX_SAFE_INTEGER),
+    rowCnt: numberIn(page.query, "rows", ROWS_MAX) || PAGE });
   return {
     node: el("div", {}, form.node, view.nodes),
-    again,
+    reload: () => show(isLive()),
+    onPublished: () => isLive() || show(false, depth()),
     setPartitions(partitions) {
-      view.partitions = partitions;
+      view.setPartitions(partitions);
       form.setPartitions(partitions.length);
     },
   };

@@ -23,31 +23,50 @@ export function rowButton(text, what, onclick) {
 
 /* Shows a form and calls submit() when it is submitted. If submit() throws, the dialog shows the
  * error and stays open. Resolves to true on success and to false if the user cancels. If submit is
- * null, the dialog only shows information. */
-export function openDialog(title, parts, action, submit, isDangerous = false) {
+ * null, the dialog only shows information. A request cannot be taken back, so the dialog cannot be
+ * closed while submit() runs, unless canStop says that it changes nothing. */
+export function openDialog(title, parts, action, submit, isDangerous = false, canStop = false) {
+  // A double click can ask twice for a dialog that first loads something.
+  if ([...document.querySelectorAll("dialog[open] > h2")].some((h) => h.textContent === title))
+    return Promise.resolve(false);
   return new Promise((resolve) => {
     const problem = el("p.bad", { role: "alert" });
     const button = el(isDangerous ? "button.danger" : "button.main", { type: "submit" }, action);
+    const cancel = el("button", { type: "button", onclick: () => dialog.close("") }, "Cancel");
+    const setBusy = (isBusy) => {
+      button.disabled = isBusy;
+      cancel.disabled = isBusy && !canStop;
+      dialog.setAttribute("closedby", cancel.disabled ? "none" : "closerequest");
+    };
     const form = el("form", {
       onsubmit: async (event) => {
         event.preventDefault();
-        button.disabled = true;
+        if (button.disabled) return;
+        const focused = document.activeElement;
+        setBusy(true);
         problem.textContent = "";
         try {
           await submit?.();
-          dialog.returnValue = "done";
           dialog.close("done");
         } catch (error) {
           problem.textContent = error.message;
+          if (error.mayBeDone) {
+            button.textContent = `${action} again`;
+            cancel.textContent = "Close";
+          }
+          setBusy(false);
+          // Another Enter must not repeat a change that may have taken effect.
+          (error.mayBeDone ? cancel : focused).focus();
+          problem.scrollIntoView({ block: "nearest" });
         }
-        button.disabled = false;
       },
-    }, parts, problem, el("div.buttons", {},
-      submit && el("button", { type: "button", onclick: () => dialog.close("") }, "Cancel"),
-      button));
+    }, parts, problem, el("div.buttons", {}, submit && cancel, button));
     const heading = `dialog${++cnt}`;
     const dialog = el("dialog", { "aria-labelledby": heading },
       el("h2", { id: heading }, title), form);
+    dialog.addEventListener("cancel", (event) => {
+      if (cancel.disabled) event.preventDefault();
+    });
     dialog.addEventListener("close", () => {
       dialog.remove();
       resolve(dialog.returnValue === "done");
@@ -55,6 +74,21 @@ export function openDialog(title, parts, action, submit, isDangerous = false) {
     document.body.append(dialog);
     dialog.showModal();
   });
+}
+
+/* Cancels the dialogs of a page that the user has left. One whose request runs stays. */
+export function closeDialogs() {
+  for (const dialog of document.querySelectorAll("dialog:not([closedby=none]):not(:has(.kept))"))
+    dialog.close("");
+}
+
+/* Asks before it calls change(), if there are warnings. Resolves to false if the user declines. */
+export async function confirmIfNeeded(title, warnings, action, change) {
+  if (warnings.length)
+    return openDialog(title, el("ul.warnings", {}, warnings.map((text) => el("li", {}, text))),
+      action, change, true);
+  await change();
+  return true;
 }
 
 /* Asks before it calls remove(), and then refreshes the page. */

@@ -3,15 +3,16 @@
 import { field, openDialog } from "./dialog.js";
 import { el, say } from "./dom.js";
 import { bytes, count, plural } from "./format.js";
-import { isContainer } from "./json.js";
 import { search } from "./search.js";
 
 /* The file is built in the browser's memory. */
 const EXPORT_MAX = 256 * 1024 * 1024;
 
-/* A spreadsheet would run a cell that starts like a formula, so such a cell gets an apostrophe. */
+/* Only a missing value has no quotes. A spreadsheet would run a cell that starts like a formula, so
+ * such a cell gets an apostrophe. */
 function csvCell(value) {
-  const text = String(value ?? "");
+  if (value === null) return "";
+  const text = String(value);
   const isFormula = /^[=+\-@\t\r]/.test(text) && !/^-[\d.]+(e[+-]?\d+)?$/i.test(text);
   return `"${isFormula ? "'" : ""}${text.replaceAll('"', '""')}"`;
 }
@@ -19,7 +20,7 @@ function csvCell(value) {
 function csvLine(record) {
   const { value } = record;
   return [record.partition, record.offset, record.timestamp, record.key, record.key64,
-    value !== null && !isContainer(value) ? JSON.parse(value) : value, record.value64,
+    value === "null" || value?.startsWith('"') ? JSON.parse(value) : value, record.value64,
     record.headersText].map(csvCell).join(",");
 }
 
@@ -54,10 +55,11 @@ function download(file, name) {
   setTimeout(() => URL.revokeObjectURL(link.href), 60000);
 }
 
-/* `what` holds the query of the current search, and `shown` has the records in the table. */
+/* `what` holds the query of the form. `shown` has the records in the table, or is null if they are
+ * from another query. */
 export async function exportResult(topic, what, shown) {
   const scope = el("select", {},
-    el("option", { value: "shown" }, `The ${plural(shown.length, "record")} shown`),
+    shown && el("option", { value: "shown" }, `The ${plural(shown.length, "record")} shown`),
     el("option", { value: "all" }, `All matches in the ${what.position ? "range" : "topic"}`));
   const format = el("select", {},
     el("option", { value: "jsonl" }, "JSON Lines"), el("option", { value: "csv" }, "CSV"));
@@ -70,6 +72,6 @@ export async function exportResult(topic, what, shown) {
       const suffix = format.value, { file, cnt } = await build(FORMATS[suffix], reports, progress);
       download(file, `${topic}.${suffix}`);
       say(`Exported ${plural(cnt, "record")}.`);
-    });
+    }, false, true);
   stop.abort();
 }

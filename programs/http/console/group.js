@@ -55,7 +55,14 @@ function queueTiles(queue) {
   ];
 }
 
+/* Maps "TOPIC PARTITION" to its consumer. A row of the lag does not name a classic Kafka consumer. */
+function ownersOf({ members: all }) {
+  return new Map(all.flatMap((member) => Object.entries(member.assignment ?? {}).flatMap(
+    ([topic, held]) => held.map((partition) => [`${topic} ${partition}`, member.member_id]))));
+}
+
 function lagTable(group) {
+  const owners = ownersOf(group);
   const numbers = (texts) => texts.map((text) => ({ text, isNumber: true }));
   return table("Lag by partition", ["Topic", "Partition",
     ...numbers([group.queue ? "Start" : "Committed", "End", "Lag"]),
@@ -63,6 +70,7 @@ function lagTable(group) {
       : ["Consumer", ...numbers(["Age"])])],
   group.lag.map((row) => {
     const next = recordLink(row.topic, row.partition, row.committed ?? 0);
+    const owner = row.owner ?? owners.get(`${row.topic} ${row.partition}`);
     return el("tr", {},
       el("td", {}, el("a", { href: topicLink(row.topic) }, row.topic)), el("td", {}, row.partition),
       el("td.number", {}, el("a", { href: next,
@@ -70,7 +78,7 @@ function lagTable(group) {
       el("td.number", {}, count(row.end)),
       el("td.number", {}, row.state ? el("span.state.bad", {}, row.state) : count(row.lag)),
       group.queue ? queueCells(row)
-        : [el("td", {}, row.owner === null ? el("span.faint", {}, "unassigned") : user(row.owner)),
+        : [el("td", {}, owner ? user(owner) : el("span.faint", {}, "unassigned")),
           ageCell(row)]);
   }), "The group has no subscriptions and no committed offsets.");
 }
@@ -127,6 +135,17 @@ function lagTile(rows) {
     plural(rows.length, "partition") + (age ? `, ${span(age)} old` : ""));
 }
 
+/* What a reset does to these rows of the lag. */
+function resetEffect({ queue }, rows) {
+  const sum = (...names) => rows.reduce((all, row) =>
+    all + names.reduce((part, name) => part + (row[name] ?? 0), 0), 0);
+  return queue ? "This discards the unfinished jobs before the new position, of the current "
+    + `${count(sum("available", "delayed", "blocked"))} waiting and ${count(sum("leased"))} leased `
+    + "ones. The finished jobs after it are delivered again."
+    : "The group skips its unread records before the new position, of the current "
+    + `${count(sum("lag"))}. It reads the records after it again.`;
+}
+
 async function resetOffsets(group, page) {
   const topics = [...new Set(group.lag.map((row) => row.topic))];
   const topic = el("select", {}, topics.map((name) => el("option", {}, name)));
@@ -144,23 +163,30 @@ async function resetOffsets(group, page) {
     }
   };
   to.onchange();
+  const effect = el("p", { role: "status" });
+  topic.onchange = partition.oninput = () => {
+    effect.textContent = resetEffect(group, group.lag.filter((row) => row.topic === topic.value
+      && (partition.value === "" || row.partition === Number(partition.value))));
+  };
+  topic.onchange();
   const isDone = await openDialog("Reset offsets", [
-    el("p", {}, "The next consumer that joins the group starts at this position."),
     field("Topic", topic), field("Partition", partition), field("Reset to", to),
-    parts.offset, parts.time,
+    parts.offset, parts.time, effect,
   ], "Reset", () => send("POST", `${groupPath(group.group_id)}/seek`, {
     topic: topic.value,
     partition: partition.value === "" ? null : Number(partition.value),
     position: to.value === "offset" ? offset.value
       : to.value === "time" ? new Date(moment.value).toISOString() : to.value,
-  }));
+  }), true);
   if (!isDone) return;
   say("Offsets reset.");
   page.refresh();
 }
 
-async function remove(name) {
+async function remove({ group_id: name, queue, lag }) {
+  const jobCnt = queue ? lag.reduce((sum, row) => sum + (row.lag ?? 0), 0) : 0;
   const isDeleted = await openDialog(`Delete ${name}?`, [
+    jobCnt > 0 && el("p", {}, `The queue has ${plural(jobCnt, "unfinished job")}.`),
     el("p", {}, "This deletes the group with its committed offsets and settings. It does not "
       + "delete any records. If the trash is on, you can restore the group there for a "
       + "limited time."),
@@ -188,7 +214,7 @@ export async function group(page, name, tab = "lag") {
       el("div.head", {}, el("h1", {}, user(name)),
         el("button", { type: "button", disabled: !isEmpty || !details.lag.length,
           onclick: () => resetOffsets(details, page) }, "Reset offsets"),
-        el("button.danger", { type: "button", disabled: !isEmpty, onclick: () => remove(name) },
+        el("button.danger", { type: "button", disabled: !isEmpty, onclick: () => remove(details) },
           "Delete")),
       el("p.hint", {}, isEmpty ? "The group has no members, so you can reset its offsets or "
         + "delete it."

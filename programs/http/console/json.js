@@ -40,7 +40,9 @@ function endOf(text, at) {
 
 /* Decodes printable escapes such as \u05e9, for display and search. */
 export function readable(text) {
-  return text.replace(/\\u([\da-f]{4})/gi, (written, code) => {
+  // An escaped backslash is matched too, so that a "u" after it does not start an escape.
+  return text.replace(/\\(?:\\|u([\da-fA-F]{4}))/g, (written, code) => {
+    if (!code) return written;
     const letter = String.fromCharCode(parseInt(code, 16));
     return /[\p{L}\p{N}\p{P}\p{S}]/u.test(letter) && !/["\\]/.test(letter) ? letter : written;
   });

@@ -6,7 +6,8 @@ import { field, openDialog } from "./dialog.js";
 import { el, say, stay, user } from "./dom.js";
 import { count, plural } from "./format.js";
 import { commandButtons } from "./linkcommands.js";
-import { linkLink, linkPath, linkState, noteLag, seconds, severity } from "./links.js";
+import { lagOf, linkLink, linkPath, noteLag, reasonOf, seconds, severity, stateOf }
+  from "./links.js";
 import { linkTable, progress, progressBar } from "./linktables.js";
 import { tile } from "./overview.js";
 import { gaugePoints } from "./samples.js";
@@ -30,12 +31,12 @@ function tiles(status) {
   const copied = progress(status.partitions);
   const troubled = status.partitions.filter((p) => severity(p.state) === 2).length;
   return el("dl.tiles", {},
-    tile("State", linkState(status.state), status.command && `running ${status.command}`),
+    tile("State", stateOf(status), status.command && `running ${status.command}`),
     tile("Topics", count(status.num_topics), plural(status.num_partitions, "partition")
       + (troubled ? `, ${plural(troubled, "problem")}` : ""), troubled > 0),
-    tile("Lag", count(status.lag),
-      status.lag_seconds === null ? null : `${seconds(status.lag_seconds)} behind`),
-    copied && tile("Copied", progressBar(copied, "Copied"),
+    tile("Lag", lagOf(status), status.states.paused ? "a paused mirror does not see its source"
+      : status.lag_seconds === null ? null : `${seconds(status.lag_seconds)} behind`),
+    copied && !status.states.paused && tile("Copied", progressBar(copied, "Copied"),
       `${count(copied.done)} of ${plural(copied.total, "offset")}`),
     status.offsets_age_seconds !== null
       && tile("Group offsets", seconds(status.offsets_age_seconds), "since the last sync"));
@@ -51,8 +52,8 @@ function ofTopics(config) {
 
 function warnings(before, changes) {
   return [...topicWarnings(ofTopics(before), ofTopics(changes)),
-    ...("follow.log.start" in changes ? [el("li", {}, el("b", {}, "follow.log.start"),
-      ": The matching mirrors delete the records that the source has deleted.")] : [])];
+    ...("follow.log.start" in changes ? [[el("b", {}, "follow.log.start"),
+      ": The matching mirrors delete the records that the source has deleted."]] : [])];
 }
 
 async function addTopicSetting(known, load, save) {
@@ -62,16 +63,20 @@ async function addTopicSetting(known, load, save) {
     field("Setting", name), field("Value", value, "It replaces the value of the source's topics."),
   ], "Add setting", async () => {
     const changes = { [name.value]: value.value.trim() };
-    await confirmChanges(warnings((await load()).config, changes), () => save(changes));
+    if (!await confirmChanges(warnings((await load()).config, changes), () => save(changes)))
+      throw new Error("The setting was not added.");
   });
 }
 
 function settingsView(page, name) {
   const load = () => get(linkPath(name));
   const save = (config) => send("PATCH", linkPath(name), { config });
-  let node = null;
+  let node = null, form = null;
   return async () => {
-    if (node) return stay(node);
+    if (node) {
+      form.setConfig((await load()).config);
+      return stay(node);
+    }
     const [{ config }, own, topic] = await Promise.all([load(),
       get("link-settings", page.signal), get("topic-settings", page.signal)]);
     const forMirrors = topic.settings.filter((setting) => setting.name !== "num.partitions")
@@ -84,10 +89,11 @@ function settingsView(page, name) {
       node = null;
       page.refresh();
     };
+    form = settingsForm(page, { ...ordered, ...config }, known, load, save, warnings);
     node = el("div", {},
       el("div.commands", {},
         el("button", { type: "button", onclick: add }, "Add a setting for the mirrors")),
-      settingsForm({ ...ordered, ...config }, known, load, save, warnings));
+      form.node);
     return stay(node);
   };
 }
@@ -126,8 +132,8 @@ export async function link(page, name, tab = "topics") {
         el("button.danger", { type: "button", onclick: () => remove(name) }, "Delete")),
       // These two are always there, so that the nodes after them keep their place and the focus.
       el("p.hint", { hidden: !status.source }, "Source cluster ", user(status.source ?? "")),
-      el(status.state === "failing" ? "p.reason.bad" : "p.reason", { hidden: !status.reason },
-        user(status.reason ?? "")),
+      el(status.state === "failing" ? "p.reason.bad" : "p.reason", { hidden: !reasonOf(status) },
+        user(reasonOf(status))),
       tiles(status),
       commandButtons(page, status, topic),
       tabs(linkLink(name), tab, TABS),

@@ -33,12 +33,20 @@ const FOR_TOPICS = {
 /* The commands whose result is their report. */
 const REPORTING = ["check", "verify", "import-acls", "failover"];
 
+const TIMEOUT_MS = 3600000;
+/* "LINK" while a command of this tab runs, and "LINK/cancel" while it is being canceled. */
+const running = new Set();
+
 async function run(page, name, body) {
+  const key = body.command === "cancel" ? `${name}/cancel` : name;
+  if (running.has(key)) return;
+  running.add(key);
+  page.refresh();
   say(`Running ${body.command} on link ${name}.`);
   // Show the running command, and the button that cancels it.
   const timer = setTimeout(page.refresh, 500);
   try {
-    await send("POST", `${linkPath(name)}/commands`, body);
+    await send("POST", `${linkPath(name)}/commands`, body, { timeoutMs: TIMEOUT_MS });
     const verb = body.command === "verify" ? "Started" : "Finished";
     say(`${verb} ${body.command} on link ${name}.`);
     if (REPORTING.includes(body.command) && !page.signal.aborted)
@@ -47,11 +55,12 @@ async function run(page, name, body) {
     say(`${body.command} on link ${name}: ${error.message}`, true);
   }
   clearTimeout(timer);
+  running.delete(key);
   page.refresh();
 }
 
-function lagNote({ lag, lag_seconds: behind }) {
-  return el("p", {}, lag === null ? "The lag is unknown."
+function lagNote({ lag, lag_seconds: behind, states }) {
+  return el("p", {}, lag === null || states.paused ? "It is unknown how many records are missing."
     : `The link's last known lag is ${plural(lag, "record")} (${seconds(behind)}).`);
 }
 
@@ -84,9 +93,10 @@ async function importAcls(page, name) {
 
 /** The buttons for the link's commands. selected is the topic that the page shows, or "". */
 export function commandButtons(page, status, selected) {
-  const button = (what, label, onclick) => el(what, { type: "button", onclick }, label);
-  const plain = (what, label, command) =>
-    button(what, label, () => run(page, status.link, { command }));
+  const button = (what, label, onclick, key = status.link) =>
+    el(what, { type: "button", disabled: running.has(key), onclick }, label);
+  const plain = (what, label, command, key) =>
+    button(what, label, () => run(page, status.link, { command }), key);
   return el("div.commands", { role: "group", "aria-label": "Commands" },
     status.state === "new" && plain("button.main", "Start", "start"),
     plain("button", "Check", "check"),
@@ -94,5 +104,6 @@ export function commandButtons(page, status, selected) {
     Object.entries(FOR_TOPICS).map(([command, { label, isDangerous }]) =>
       button(isDangerous ? "button.danger" : "button", label,
         () => runForTopics(page, status, command, selected))),
-    status.command && plain("button.main", `Cancel ${status.command}`, "cancel"));
+    status.command && plain("button.main", `Cancel ${status.command}`, "cancel",
+      `${status.link}/cancel`));
 }

@@ -26,6 +26,26 @@ export function linkState(state, text = state) {
   return el(["span.state.good", "span.state", "span.state.bad"][severity(state)], {}, text);
 }
 
+function isIdle(link) {
+  return link.state === "running" && !link.num_topics;
+}
+
+/** A link without topics is not shown as healthy. */
+export function stateOf(link) {
+  return isIdle(link) ? linkState("waiting", "no topics") : linkState(link.state);
+}
+
+export function reasonOf(link) {
+  return link.reason || (isIdle(link)
+    ? "The link copies nothing, because it has found no topic that matches its setting topics." : "");
+}
+
+/** The total lag. It lacks the paused partitions, whose lag is unknown. */
+export function lagOf({ lag, states }) {
+  if (!states.paused) return count(lag);
+  return lag ? `at least ${count(lag)}` : "unknown";
+}
+
 /** states maps each state to its number of partitions. The worst comes first. */
 export function stateCounts(states) {
   return Object.entries(states).sort(([a], [b]) => severity(b) - severity(a))
@@ -68,6 +88,8 @@ async function create() {
     name: name.value,
     config: Object.fromEntries([...inputs].map(([setting, input]) => [setting, input.value.trim()])
       .filter(([, value]) => value)),
+  }).catch((error) => {
+    throw error.errno === "EEXIST" ? new Error("A link with this name already exists.") : error;
   }));
   if (!isCreated) return;
   say(`Created link ${name.value}.`);
@@ -77,10 +99,10 @@ async function create() {
 function row(link) {
   return el("tr", {},
     el("th.name", { scope: "row" }, el("a", { href: linkLink(link.link) }, link.link)),
-    el("td.wide", {}, linkState(link.state), link.reason && el("p.hint", {}, user(link.reason))),
+    el("td.wide", {}, stateOf(link), reasonOf(link) && el("p.hint", {}, user(reasonOf(link)))),
     el("td.number", {}, count(link.num_topics)),
     el("td", {}, link.num_topics ? stateCounts(link.states) : "–"),
-    el("td.number", {}, count(link.lag)),
+    el("td.number", {}, lagOf(link)),
     el("td.number", {}, seconds(link.lag_seconds)));
 }
 

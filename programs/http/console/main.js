@@ -2,10 +2,11 @@
 // and bookmarks work.
 
 import { access } from "./access.js";
-import { onThrottled, onTokenWanted } from "./api.js";
+import { allowPrompt, checkLogin, onThrottled, onTokenWanted } from "./api.js";
 import { broker } from "./broker.js";
-import { field, openDialog } from "./dialog.js";
+import { closeDialogs, field, openDialog } from "./dialog.js";
 import { el, say, update } from "./dom.js";
+import { span } from "./format.js";
 import { group } from "./group.js";
 import { groups } from "./groups.js";
 import { link } from "./link.js";
@@ -22,7 +23,7 @@ import { beginSignIn, findProvider, finishSignIn, renewToken } from "./signin.js
 const PAGES = [
   [/^$/, overview, ""],
   [/^topics$/, topics, "topics"],
-  [/^topics\/([^/]+)(?:\/(partitions|consumers|settings))?$/, topic, "topics"],
+  [/^topics\/([^/]+)(?:\/(keys|partitions|consumers|settings))?$/, topic, "topics"],
   [/^groups$/, groups, "groups"],
   [/^groups\/([^/]+)(?:\/(letters))?$/, group, "groups"],
   [/^schemas$/, schemas, "schemas"],
@@ -35,9 +36,12 @@ const PAGES = [
   [/^brokers\/(\d+)$/, broker, ""],
 ];
 const REFRESH_MS = 5000;
+const REFRESH_MAX_MS = 15000;
+/* If a refresh takes longer than this, the page is marked as old. */
+const SLOW_MS = 3000;
 
 const main = document.querySelector("main");
-let leave = new AbortController();
+let leave = new AbortController(), current = null;
 
 /* Decodes a name in a URL. A hand-typed name may contain a literal '%'. */
 function decoded(name) {
@@ -57,7 +61,13 @@ function pageOf(path) {
   return { show, section: null, names: [] };
 }
 
-function errorPage(error) {
+function errorPage(error, page) {
+  if (error.status === 401)
+    return [el("h1", {}, "Not signed in"), el("p", {}, "This server requires a login."),
+      el("button.main", { type: "button", onclick: () => {
+        allowPrompt();
+        page.refresh();
+      } }, "Sign in")];
   if (error.status !== 403)
     return [el("h1", {}, "Cannot load this page"), el("p", {}, error.message)];
   return [el("h1", {}, "No access"),
@@ -65,25 +75,67 @@ function errorPage(error) {
     el("p.hint", {}, error.message)];
 }
 
+/* The banner that says how old the page is, for as long as it cannot be refreshed. */
+function ageBanner(signal) {
+  const banner = document.getElementById("old");
+  let shownAt = null, askedAt = null, reason = null;
+  const draw = () => {
+    const isSlow = askedAt !== null && Date.now() - askedAt > SLOW_MS;
+    banner.hidden = shownAt === null || !(reason || isSlow);
+    if (banner.hidden) return;
+    // Only the reason is announced, because the age changes every second.
+    update(banner, el("strong", {}, "This page is ",
+      span(Math.max(1, Math.round((Date.now() - shownAt) / 1000)) * 1000), " old."), " ",
+    el("span", { role: "alert" }, reason ?? "Waiting for the server."));
+  };
+  const timer = setInterval(draw, 1000);
+  signal.addEventListener("abort", () => {
+    clearInterval(timer);
+    banner.hidden = true;
+  });
+  return {
+    onAsked() {
+      askedAt = Date.now();
+    },
+    /* hasData is false if an error page is shown. */
+    onShown(hasData) {
+      [shownAt, askedAt, reason] = [hasData ? askedAt : null, null, null];
+      draw();
+    },
+    onFailed(error) {
+      reason = error.message;
+      draw();
+    },
+  };
+}
+
 /* Renders the nodes that look() returns, and refreshes them until the user leaves the page. */
 async function keepShown(look, page) {
-  let trouble = null, isThere = false, isDenied = false;
+  const banner = ageBanner(page.signal);
+  let isThere = false, isDenied = false;
   for (let isFirst = true; !page.signal.aborted && !isDenied; isFirst = false) {
-    let nodes = null;
+    let nodes = null, failure = null;
     const begin = performance.now();
+    banner.onAsked();
+    // The previous page must not stand in for this one for long.
+    const waiting = isFirst && setTimeout(() => page.signal.aborted
+      || update(main, el("h1", {}, "Waiting for the server …")), SLOW_MS);
     try {
       nodes = await look();
-      isThere = true;
-      trouble?.remove();
     } catch (error) {
-      if (page.signal.aborted) return;
-      // Each denied request adds a line to the broker's errors, so do not repeat it.
-      isDenied = error.status === 403;
-      if (!isThere || isDenied) nodes = errorPage(error);
-      else if (!trouble?.isConnected) trouble = say(error.message, true);
+      failure = error;
     }
+    clearTimeout(waiting);
     if (page.signal.aborted) return;
-    if (nodes) update(main, nodes);
+    // Each denied request adds a line to the broker's errors, so do not repeat it.
+    isDenied = failure?.status === 403;
+    isThere = !failure || (isThere && ![401, 403, 404].includes(failure.status));
+    if (failure && isThere) {
+      banner.onFailed(failure);
+    } else {
+      update(main, nodes ?? errorPage(failure, page));
+      banner.onShown(!failure);
+    }
     if (isFirst) {
       main.inert = false;
       // Focus the heading, so that a screen reader announces the new page.
@@ -92,13 +144,13 @@ async function keepShown(look, page) {
       if (document.activeElement === document.body) heading.focus({ preventScroll: true });
     }
     // Refresh a slow page less often, to limit the load on the server.
-    await page.rest(Math.max(REFRESH_MS, 5 * (performance.now() - begin)));
+    await page.rest(failure ? REFRESH_MS
+      : Math.min(Math.max(REFRESH_MS, 5 * (performance.now() - begin)), REFRESH_MAX_MS));
   }
-  trouble?.remove();
 }
 
 /* The context passed to a page: its query parameters, a signal that aborts when the user leaves,
- * and refresh(), which reloads the page immediately. */
+ * and refresh(), which reloads the page immediately. A page with a form replaces hasEdits(). */
 function pageFor(signal, query) {
   let isAsked = false, wake = () => {};
   const refresh = () => {
@@ -115,10 +167,13 @@ function pageFor(signal, query) {
     isAsked = false;
   };
   signal.addEventListener("abort", refresh);
-  return { signal, query: new URLSearchParams(query), refresh, rest };
+  // A browser slows down the timers of a hidden tab.
+  document.addEventListener("visibilitychange", () => document.hidden || refresh(), { signal });
+  return { signal, query: new URLSearchParams(query), refresh, rest, hasEdits: () => false };
 }
 
 async function go() {
+  closeDialogs();
   leave.abort();
   leave = new AbortController();
   const { signal } = leave;
@@ -131,8 +186,19 @@ async function go() {
     else item.removeAttribute("aria-current");
   document.title = [...names.filter(Boolean).reverse(), section, "topicfs"].filter(Boolean)
     .join(" · ");
-  const page = pageFor(signal, query);
+  const page = current = pageFor(signal, query);
   await keepShown(await show(page, ...names), page);
+}
+
+async function onHashChange({ oldURL, newURL }) {
+  if (current.hasEdits()) {
+    closeDialogs();
+    history.replaceState(null, "", oldURL);
+    if (!await openDialog("Discard your changes?", el("p", {}, "They have not been saved."),
+      "Discard changes", async () => {}, true)) return;
+    history.replaceState(null, "", newURL);
+  }
+  await go();
 }
 
 // ---- Theme ----
@@ -155,7 +221,7 @@ setTheme(localStorage.getItem("theme") ?? "auto");
 
 let signInProblem = await finishSignIn().then(() => null, (error) => error.message);
 
-onTokenWanted(async (why) => {
+onTokenWanted(async (why, wasRejected) => {
   const renewed = await renewToken(why);
   if (renewed) return renewed;
   const provider = await findProvider();
@@ -166,17 +232,23 @@ onTokenWanted(async (why) => {
   });
   const token = el("input", { type: "password", required: true, autocomplete: "off" });
   const user = el("input", { type: "text", autocomplete: "username", autocapitalize: "off" });
+  let given = null;
+  const submit = async () => {
+    const bytes = new TextEncoder().encode(`${user.value.trim()}:${token.value}`);
+    given = user.value.trim() ? `Basic ${btoa(String.fromCharCode(...bytes))}` : token.value.trim();
+    await checkLogin(given).catch((error) => {
+      throw error.status === 401 ? new Error(`Cannot sign in: ${error.message}.`) : error;
+    });
+  };
   const isGiven = await openDialog("Sign in", [
-    el("p", {}, `Server response: ${why}.`),
+    el("p.kept", {}, wasRejected ? `Your login is no longer valid: ${why}.`
+      : "This server requires a login."),
     provider && el("p", {}, el("button.main", { type: "button", onclick }, "Use single sign-on")),
     provider && problem,
     field("User", user, "Not needed with a token."),
     field("Token or password", token, "It is stored until you close this tab."),
-  ], "Continue", async () => {});
-  if (!isGiven) return null;
-  if (!user.value.trim()) return token.value.trim();
-  const bytes = new TextEncoder().encode(`${user.value.trim()}:${token.value}`);
-  return `Basic ${btoa(String.fromCharCode(...bytes))}`;
+  ], "Continue", submit, false, true);
+  return isGiven ? given : null;
 });
 onThrottled((why) => say(`Waiting: ${why}.`));
 // The fragment selects the page, so the skip link must move the focus without changing it.
@@ -185,5 +257,6 @@ document.querySelector(".skip").onclick = (event) => {
   main.focus();
 };
 startSampling();
-addEventListener("hashchange", go);
+addEventListener("hashchange", onHashChange);
+addEventListener("beforeunload", (event) => current.hasEdits() && event.preventDefault());
 go();

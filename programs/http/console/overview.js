@@ -4,7 +4,7 @@ import { get } from "./api.js";
 import { chart } from "./chart.js";
 import { el, stay, table } from "./dom.js";
 import { bytes, count, plural, rate, time } from "./format.js";
-import { operationTable } from "./moves.js";
+import { operationView } from "./moves.js";
 import { problemTable } from "./problems.js";
 import { brokerDisks, busiest, lastSample, onSample, ratePoints } from "./samples.js";
 
@@ -55,7 +55,8 @@ function tiles(cluster) {
     tile("Brokers up", `${up} of ${cluster.brokers.length}`),
     tile("Topics", count(topics.size), plural(partitions.length, "partition")),
     tile(partitions.some(isTiered) ? "Stored locally" : "Stored", bytes(localBytes(partitions)),
-      plural(partitions.reduce((sum, p) => sum + p.end - p.start, 0), "record")),
+      (partitions.some((p) => p.cleaned !== undefined) ? "at most " : "")
+      + plural(partitions.reduce((sum, p) => sum + p.end - p.start, 0), "record")),
     tierTiles(partitions),
     tile(brokerDisks().length > 1 ? "Least disk free" : "Disk free",
       bytes(sample?.disk_free_bytes),
@@ -102,7 +103,8 @@ function errorTable(errors) {
   "No errors since the broker started.");
 }
 
-export async function overview({ signal }) {
+export async function overview(page) {
+  const { signal } = page, operationTable = operationView(page);
   const records = chart("Records per second", rate);
   const traffic = chart("Bytes per second", bytes);
   const draw = () => {
@@ -117,6 +119,7 @@ export async function overview({ signal }) {
     const [cluster, { errors }, { operations }, { problems }] = await Promise.all([
       get("cluster", signal), get(`errors?max_errors=${ERRORS}`, signal),
       get("cluster/operations", signal), get("health", signal)]);
+    const moves = operationTable(operations, cluster, problems);
     return [
       el("h1", {}, "Overview"),
       el("section.problems", {}, el("h2", {}, "Problems"), problemTable(problems, cluster)),
@@ -128,8 +131,7 @@ export async function overview({ signal }) {
         && " Bytes and records out omit the brokers that are down."),
       el("section", {}, el("h2", {}, "Busiest partitions"), busiestTable()),
       el("section", {}, el("h2", {}, "Brokers"), brokers(cluster)),
-      operations.length > 0
-        && el("section", {}, el("h2", {}, "Partition moves"), operationTable(operations)),
+      operations.length > 0 && el("section", {}, el("h2", {}, "Partition moves"), moves),
       el("section", {}, el("h2", {}, "Recent errors"), errorTable(errors)),
     ];
   };

@@ -1,6 +1,6 @@
 // The list of quotas, and the dialog that sets them.
 
-import { send } from "./api.js";
+import { get, send } from "./api.js";
 import { confirmRemoval, field, openDialog, rowButton } from "./dialog.js";
 import { el, say, user } from "./dom.js";
 import { bytes, count } from "./format.js";
@@ -28,6 +28,15 @@ function textOf(quota) {
     : quota[key] && `${noun} ${quota[key]}`)).filter(Boolean).join(", ");
 }
 
+/* A quota may name its user by the name or by the uid. */
+async function exists(entity) {
+  const [{ quotas }, { users }] = await Promise.all([get("quotas"),
+    get("users").catch(() => ({ users: [] }))]);
+  const keyOf = (quota) => textOf(
+    { ...quota, user: users.find(({ uid }) => String(uid) === quota.user)?.name ?? quota.user });
+  return quotas.some((quota) => keyOf(quota) === keyOf(entity));
+}
+
 /* Creates a quota if old is null. Sends only the changed limits. */
 async function edit(page, old = null) {
   const names = Object.keys(ENTITY)
@@ -41,6 +50,9 @@ async function edit(page, old = null) {
     const entity = old ?? Object.fromEntries(names.filter(([, input]) => input.value.trim())
       .map(([key, input]) => [key, input.value.trim()])
       .map(([key, name]) => (name === "*" ? [`default_${key}`, true] : [key, name])));
+    // The same request would change an existing quota.
+    if (!old && await exists(entity))
+      throw new Error(`There is already a quota for ${textOf(entity)}. Edit that one.`);
     await send("POST", "quotas", { ...entity, limits: Object.fromEntries(changed
       .map(([key, input]) => [key, input.value ? Number(input.value) : null])) });
   };

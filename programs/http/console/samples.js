@@ -2,9 +2,11 @@
 // reload of the tab, but a new tab starts empty. /metrics covers only one broker, so cluster-wide
 // traffic and group lag come from files that every broker has.
 
-import { get, request } from "./api.js";
+import { get, getText } from "./api.js";
 
 const EVERY_MS = 5000;
+/* An older sample says nothing about the current rate. */
+const CURRENT_MS = 4 * EVERY_MS;
 const KEPT_MS = 3600000;
 /* With more series than this, only the last minute of each is kept. Totals are kept for the
  * hour. */
@@ -114,9 +116,8 @@ async function addOthers(groups) {
 
 async function take() {
   try {
-    const [metrics, { topics }, { stats }] = await Promise.all([
-      request("/metrics"), get("topics"), get("cluster/stats")]);
-    const text = await metrics.text();
+    const [text, { topics }, { stats }] = await Promise.all([
+      getText("/metrics"), get("topics"), get("cluster/stats")]);
     const [sample, others] = parse(text, topics, Date.now());
     applyStats(sample, topics, stats);
     add(sample);
@@ -204,7 +205,7 @@ export function ratePoints(name) {
 /* The current per-second rate of a counter, or null if it is not known yet. */
 export function rateNow(name) {
   const [a, b] = samples.slice(-2);
-  const grown = b ? growth(a, b, name) : -1;
+  const grown = b && Date.now() - b.time < CURRENT_MS ? growth(a, b, name) : -1;
   return grown >= 0 ? (grown * 1000) / (b.time - a.time) : null;
 }
 

@@ -1,9 +1,9 @@
 // The list of schema subjects, and one subject with its versions and their differences.
 
-import { get, subjectPath } from "./api.js";
-import { field } from "./dialog.js";
+import { get, send, subjectPath } from "./api.js";
+import { field, openDialog } from "./dialog.js";
 import { diffView } from "./diff.js";
-import { el, stay, table, update, user } from "./dom.js";
+import { el, say, stay, table, update, user } from "./dom.js";
 import { count, plural } from "./format.js";
 import { indented } from "./json.js";
 import { tile } from "./overview.js";
@@ -28,6 +28,61 @@ function row(latest) {
     el("td.number", {}, count(latest.references?.length ?? 0)));
 }
 
+/* Returns the reasons why the subject would reject the schema. */
+async function conflictsOf(name, body) {
+  try {
+    const result = await send("POST", `/compatibility${subjectPath(name)}/versions?verbose=true`,
+      body, { isChange: false });
+    return result.is_compatible ? [] : result.messages;
+  } catch (error) {
+    if (error.status === 404) return [];
+    throw error;
+  }
+}
+
+/* Registers a schema. The form starts with the version `old`, if there is one. */
+async function register(old = null) {
+  const name = el("input", { required: true, value: old?.subject, readonly: Boolean(old),
+    autocomplete: "off", autocapitalize: "off" });
+  const type = el("select", {}, Object.entries(TYPES).map(([value, text]) =>
+    el("option", { value, selected: value === old?.schemaType }, text)));
+  const text = el("textarea", { rows: 12, required: true, spellcheck: "false" },
+    old && linesOf(old).join("\n"));
+  const uses = el("textarea", { rows: 2, spellcheck: "false" }, (old?.references ?? [])
+    .map((one) => `${one.name} ${one.subject} ${one.version}`).join("\n"));
+  const verdict = el("div", { role: "status" });
+  const bodyOf = () => ({ schema: text.value, schemaType: type.value,
+    references: uses.value.split("\n").filter((line) => line.trim()).map((line) => {
+      const [, used, of, version] = /^\s*(\S+)\s+(.+?)\s+(\d+)\s*$/.exec(line) ?? [];
+      if (!version) throw new Error(`Invalid reference "${line}". Write NAME SUBJECT VERSION.`);
+      return { name: used, subject: of, version: Number(version) };
+    }) });
+  const check = async () => {
+    const conflicts = await conflictsOf(name.value.trim(), bodyOf());
+    update(verdict, !conflicts.length ? el("span.state.good", {}, "The subject accepts this schema.")
+      : el("ul.warnings.bad", {}, conflicts.map((message) => el("li", {}, user(message)))));
+    return !conflicts.length;
+  };
+  let stored = null;
+  text.oninput = uses.oninput = name.oninput = type.onchange = () => update(verdict);
+  if (!await openDialog(old ? `New version of ${old.subject}` : "New schema", [
+    field("Subject", name), field("Type", type), field("Schema", text),
+    el("details", { open: Boolean(uses.value) }, el("summary", {}, "References"),
+      field("References", uses, "One per line, in the form NAME SUBJECT VERSION")),
+    el("p", {}, el("button", { type: "button", onclick: () => name.reportValidity() && check()
+      .catch((error) => update(verdict, el("p.bad", {}, error.message))) }, "Check compatibility")),
+    verdict,
+  ], "Register", async () => {
+    if (!await check()) throw new Error("The subject does not accept this schema.");
+    const path = subjectPath(name.value.trim());
+    await send("POST", `${path}/versions`, bodyOf());
+    stored = await send("POST", path, bodyOf(), { isChange: false }).catch(() => null);
+  })) return;
+  say(stored ? `The schema is version ${stored.version} of ${stored.subject}.`
+    : "Registered the schema.");
+  location.hash = subjectLink(name.value.trim(), stored?.version ?? null);
+}
+
 export async function schemas({ signal, refresh }) {
   const search = el("input", { type: "search", placeholder: "Search subjects",
     "aria-label": "Search subjects", oninput: refresh });
@@ -36,7 +91,8 @@ export async function schemas({ signal, refresh }) {
     const wanted = search.value.trim().toLowerCase();
     const found = all.filter((latest) => latest.subject.toLowerCase().includes(wanted));
     return [
-      el("div.head", {}, el("h1", {}, "Schemas"), stay(search)),
+      el("div.head", {}, el("h1", {}, "Schemas"), stay(search),
+        el("button.main", { type: "button", onclick: () => register() }, "New schema")),
       table("Subjects", ["Subject", "Type", ...["Latest version", "Schema ID", "References"]
         .map((text) => ({ text, isNumber: true }))], found.slice(0, ROWS_MAX).map(row),
       all.length ? "No subjects match the search." : "No schemas yet."),
@@ -131,7 +187,8 @@ export async function subject(page, name) {
       section(`Version ${number}`, el("pre.value", { tabindex: 0 }, linesOf(shown).join("\n"))));
     textsOf = wanted;
     return [
-      el("h1", {}, name),
+      el("div.head", {}, el("h1", {}, name),
+        el("button.main", { type: "button", onclick: () => register(shown) }, "New version")),
       el("dl.tiles", {}, tile("Type", typeName(shown)), tile("Versions", count(numbers.length)),
         tile("Schema ID", shown.id, `of version ${number}`),
         tile("Compatibility", config.compatibilityLevel.replace("_", " ").toLowerCase())),

@@ -37,29 +37,43 @@ async function selectionOf(topic, what) {
     filter: partition === null ? filter : `${filter} and partition = ${partition}` };
 }
 
+/* Where the next page of a search starts. A stream that resumes at an ID does not merge the
+ * partitions by time, so it starts again at the time of the last match. That is not after any
+ * partition's next record, and `next` says which records to skip. */
+function continuation({ from, isMerged }, selection, { after, time }) {
+  if (!isMerged || selection.key || !time) return { from, after };
+  return { from: from !== "earliest" && from > time ? from : time, after: null };
+}
+
 /* Reads until max records match or the range ends, or forever if isLive is set. earlier is the last
  * report of a search to continue. Periodically yields a report with the new matches, the numbers of
  * records seen and found, the position to continue after, and whether the range has ended. */
 export async function* search(topic, what, earlier = { seen: 0, found: 0, after: null }) {
-  const { from, signal, isLive, max = Infinity } = what;
+  const { signal, isLive, max = Infinity } = what;
   const to = isLive ? null : what.to ?? "latest", selection = await selectionOf(topic, what);
-  let { seen, found, after, instance } = earlier, records = [], reportedAt = 0, isEnd = false;
+  const start = continuation(what, selection, earlier), next = new Map(earlier.next);
+  let { seen, found, after, instance, time } = earlier, records = [], reportedAt = 0, isEnd = false;
+  // What is scanned again cannot be counted.
+  if (after !== start.after) seen = NaN;
   const report = () => {
-    const news = { records, seen, found, after, instance, isEnd,
+    const news = { records, seen, found, after, instance, time, next, isEnd,
       isIndexed: Boolean(selection.key) };
     records = [];
     reportedAt = performance.now();
     return news;
   };
   for await (const item of follow(topic,
-    { ...selection, from, to, after, instance, signal, isLive, decode: true })) {
+    { ...selection, ...start, to, instance, signal, isLive, decode: true })) {
     signal.throwIfAborted();
     if (item) {
       ({ id: after, instance, isEnd } = item);
       seen += item.scanned;
     }
-    if (item?.text) {
-      records.push(parseRecord(item.text));
+    const record = item?.text && parseRecord(item.text);
+    if (record && !(record.offset < earlier.next?.get(record.partition))) {
+      records.push(record);
+      next.set(record.partition, record.offset + 1);
+      time = record.timestamp;
       found++;
     }
     if (isEnd || found - earlier.found >= max) break;

@@ -1,8 +1,11 @@
 // The form above the record table: range, partition, search text and filter. Its state is stored
-// in the URL, so a search can be bookmarked.
+// in the URL, so a search can be bookmarked. Times are local in the form, and UTC in the URL.
 
 import { field } from "./dialog.js";
 import { el } from "./dom.js";
+import { time } from "./format.js";
+
+const isTime = (control) => control.type === "datetime-local";
 
 function option(value, text) {
   return el("option", { value }, text);
@@ -28,21 +31,28 @@ function controls(query) {
       const value = query.get(name);
       // The partition count is not known yet.
       if (name === "partition" && value) control.append(option(value, value));
-      control.value = value;
+      control.value = isTime(control) ? time(value).slice(0, 19).replace(" ", "T") : value;
     }
   return all;
 }
 
-function remember(form) {
-  const query = new URLSearchParams();
-  for (const [name, control] of Object.entries(form))
-    if (control.value && !control.disabled) query.set(name, control.value);
-  history.replaceState(null, "", `${location.hash.split("?")[0]}?${query}`);
+function queryOf(form) {
+  return Object.fromEntries(Object.entries(form)
+    .filter(([, control]) => control.value && !control.disabled).map(([name, control]) =>
+      [name, isTime(control) ? new Date(control.value).toISOString() : control.value]));
+}
+
+/* Stores a query from read() in the URL, with those values of `more` that are set. */
+export function remember({ query }, more) {
+  const all = new URLSearchParams(Object.entries({ ...query, ...more }).filter(([, v]) => v));
+  history.replaceState(null, "", `${location.hash.split("?")[0]}?${all}`);
 }
 
 /* The start position in the API's syntax, or null for the newest records. */
 function positionOf(form) {
   if (form.start.value === "newest") return null;
+  if (form.start.value === "offset" && !form.partition.value)
+    throw new Error("Choose a partition, because each has its own offsets.");
   if (form.start.value === "offset") return form.offset.value;
   if (form.start.value !== "time") return "earliest";
   if (!form.time.value) throw new Error("Choose a time to start at.");
@@ -68,7 +78,8 @@ function help() {
     EXAMPLES.map(([example, text]) => [el("dt.mono", {}, example), el("dd", {}, text)])));
 }
 
-/* Returns node (the form with extra buttons), read() for its values, and setPartitions(cnt). */
+/* Returns node (the form with extra buttons), read() for its values, clearRange() and
+ * setPartitions(cnt). */
 export function searchForm(query, buttons, submit) {
   const form = controls(query);
   const places = {
@@ -83,6 +94,7 @@ export function searchForm(query, buttons, submit) {
       form[name].disabled = place.hidden;
     }
     // An offset requires a partition.
+    form.partition.options[0].disabled = !places.offset.hidden;
     if (!places.offset.hidden && !form.partition.value && form.partition.length > 1)
       form.partition.value = "0";
   };
@@ -91,7 +103,6 @@ export function searchForm(query, buttons, submit) {
   const node = el("form.filters", {
     onsubmit: (event) => {
       event.preventDefault();
-      remember(form);
       submit();
     },
   }, field("Start at", form.start), Object.values(places), field("Partition", form.partition),
@@ -100,7 +111,13 @@ export function searchForm(query, buttons, submit) {
     el("button.main", { type: "submit" }, "Show"), buttons), help());
   return {
     node,
+    /* Following has no range. */
+    clearRange() {
+      form.start.value = "newest";
+      fit();
+    },
     read: () => ({
+      query: queryOf(form),
       position: positionOf(form),
       partition: form.partition.value === "" ? null : Number(form.partition.value),
       to: endOf(form),
@@ -114,6 +131,7 @@ export function searchForm(query, buttons, submit) {
       form.partition.replaceChildren(option("", "All"),
         ...Array.from({ length: cnt }, (_, i) => option(i, i)));
       form.partition.value = Number(old) < cnt ? old : "";
+      form.partition.options[0].disabled = !places.offset.hidden;
     },
   };
 }

@@ -1,7 +1,7 @@
 // The settings of a topic or a link, as in its config file. Edits are sent together on Save, after
-// a confirmation if they can delete records.
+// a confirmation if they can delete records or cannot be undone.
 
-import { openDialog } from "./dialog.js";
+import { confirmIfNeeded } from "./dialog.js";
 import { el, say } from "./dom.js";
 import { bytes, span } from "./format.js";
 
@@ -15,11 +15,13 @@ export function hasPolicy(config, policy) {
   return !config["cleanup.policy"] || config["cleanup.policy"].toLowerCase().includes(policy);
 }
 
-/** The number for a value that may have a unit, such as 7d or 10GiB, or NaN. */
-function numberOf(value) {
-  const [, digits, unit] = /^([\d.]+)([a-zA-Z]*)$/.exec(value) ?? [];
-  const power = "KMGT".indexOf(unit?.replace("kB", "KB")[0]) + 1;
-  return digits * (power ? (/^.B$/.test(unit) ? 1000 : 1024) ** power : UNITS[unit]);
+/** The number for a value that may have units, such as 7d12h or 10GiB, or NaN. */
+function numberOf(value = "") {
+  if (!/^([\d.]+[a-zA-Z]*)+$/.test(value.replace(/[\d.]+/g, "0"))) return NaN;
+  return [...value.matchAll(/([\d.]+)([a-zA-Z]*)/g)].reduce((sum, [, digits, unit]) => {
+    const power = "KMGT".indexOf(unit.replace("kB", "KB")[0]) + 1;
+    return sum + digits * (power ? (/^.B$/.test(unit) ? 1000 : 1024) ** power : UNITS[unit]);
+  }, 0);
 }
 
 /** A number in readable units. */
@@ -37,7 +39,7 @@ function mayShrink(before, after) {
   return !(limit(after) >= limit(before));
 }
 
-/** How changing this setting can delete records, or null if it cannot. */
+/** What changing this setting destroys, or null. */
 function risk(name, before, after) {
   const shrinks = mayShrink(before[name], after[name]);
   const adds = (policy) => hasPolicy(after, policy) && !hasPolicy(before, policy);
@@ -61,27 +63,38 @@ function risk(name, before, after) {
       return shrinks && hasPolicy(after, "compact") ? "Compaction removes records sooner." : null;
     case "replication.factor":
       return shrinks ? "Replicas are deleted." : null;
+    case "key.ttl.ms":
+      return after[name] && after[name] !== "-1" && shrinks
+        ? "The values of keys that have been silent for this long are deleted." : null;
+    case "key.index":
+      return before[name] === "true" && after[name] !== "true" && before["num.partitions"] !== "1"
+        ? "You cannot turn the index on again." : null;
+    case "num.partitions":
+      return numberOf(after[name]) > numberOf(before[name])
+        ? "You cannot remove partitions again, and keys move to other partitions." : null;
+    case "sync":
+      return after[name] === "false" ? "A power loss can then lose acknowledged records." : null;
     default:
       return null;
   }
 }
 
-/** One list item for each change that can delete records. */
+/** One warning for each destructive change. It would mislead to confirm a value with a space, which
+ * the broker rejects. */
 export function topicWarnings(before, changes) {
   const after = { ...before, ...changes };
   const shown = (name, value) => (value ? meaning(name, value) || value : "the broker's default");
+  for (const [name, value] of Object.entries(changes))
+    if (/\.(ms|bytes)$/.test(name) && /\s/.test(value))
+      throw new Error(`${name} cannot have a space. Write it like 7d, 1h30m or 10GiB.`);
   return Object.keys(changes).filter((name) => risk(name, before, after)).map((name) =>
-    el("li", {}, el("b", {}, name),
-      ` from ${shown(name, before[name])} to ${shown(name, after[name])}. `,
-      risk(name, before, after)));
+    [el("b", {}, name), ` from ${shown(name, before[name])} to ${shown(name, after[name])}. `,
+      risk(name, before, after)]);
 }
 
-/** Calls save(), after a confirmation if there are warnings. */
-export async function confirmChanges(items, save) {
-  if (!items.length) await save();
-  else await openDialog("These changes can delete records",
-    [el("ul.warnings", {}, items), el("p", {}, "Deleted records cannot be restored.")],
-    "Save anyway", save, true);
+/** Calls save(), after a confirmation if there are warnings. Resolves to false if it is declined. */
+export function confirmChanges(warnings, save) {
+  return confirmIfNeeded("These changes cannot be undone", warnings, "Save anyway", save);
 }
 
 /** A drop-down or a text field. Like a text field, the drop-down gets a defaultValue. */
@@ -94,8 +107,9 @@ function control(value, choices) {
 }
 
 /** known has the help texts and choices. load() and save(changes) both return an object with the
- * config. changes is { name: value }, with null for the default. */
-export function settingsForm(config, known, load, save, warnings = topicWarnings) {
+ * config. changes is { name: value }, with null for the default. Returns the form's node, and
+ * setConfig(config), which updates the fields that the user has not edited. */
+export function settingsForm(page, config, known, load, save, warnings = topicWarnings) {
   const inputs = new Map();
   const problem = el("p.bad", { role: "alert" });
   const edited = () => Object.fromEntries([...inputs]
@@ -109,21 +123,29 @@ export function settingsForm(config, known, load, save, warnings = topicWarnings
       input.placeholder = isReset ? "default, once saved" : "";
       input.resetButton.setAttribute("aria-pressed", isReset);
       input.hint.textContent = RETENTION.includes(name) && !hasPolicy(now, "delete")
-        ? "does not apply: the topic is compacted" : meaning(name, input.value);
+        ? `does not apply: the topic ${hasPolicy(now, "compact") ? "is compacted"
+          : "keeps every record"}` : meaning(name, input.value);
     }
   }
 
-  async function send(changes) {
-    ({ config } = await save(Object.fromEntries(
-      Object.entries(changes).map(([name, value]) => [name, value || null]))));
+  function setConfig(newest, kept = edited()) {
+    config = newest;
     for (const [name, input] of inputs) {
-      const value = config[name] ?? "";
+      const value = config[name] ?? "", text = name in kept ? input.value : value;
       if (input.options && ![...input.options].some((option) => option.value === value))
         input.add(new Option(value));
-      input.value = input.defaultValue = value;
+      // Assigning the same text would move the cursor.
+      if (input.defaultValue !== value) input.defaultValue = value;
+      if (input.value !== text) input.value = text;
     }
     showHints();
+  }
+
+  async function send(changes) {
+    setConfig((await save(Object.fromEntries(
+      Object.entries(changes).map(([name, value]) => [name, value || null])))).config, {});
     say("Saved the settings.");
+    page.refresh();
   }
 
   async function submit() {
@@ -155,14 +177,21 @@ export function settingsForm(config, known, load, save, warnings = topicWarnings
   }
 
   const rows = Object.entries(config).map(row);
-  showHints();
-  return el("form", {
-    onsubmit: (event) => {
+  const button = el("button.main", { type: "submit" }, "Save changes");
+  const node = el("form", {
+    onsubmit: async (event) => {
       event.preventDefault();
+      if (button.ariaDisabled === "true") return;
       problem.textContent = "";
-      submit().catch((error) => { problem.textContent = error.message; });
+      // Unlike `disabled`, this keeps the focus.
+      button.ariaDisabled = "true";
+      await submit().catch((error) => { problem.textContent = error.message; });
+      button.ariaDisabled = null;
     },
   }, el("div.scroll", { tabindex: 0, role: "region", "aria-label": "Settings" },
     el("table.settings", {}, el("caption.unseen", {}, "Settings"), el("tbody", {}, rows))),
-  problem, el("button.main", { type: "submit" }, "Save changes"));
+  el("div.saving", {}, button, problem));
+  showHints();
+  page.hasEdits = () => node.isConnected && Object.keys(edited()).length > 0;
+  return { node, setConfig };
 }

@@ -1,6 +1,7 @@
 // Signs in through the OIDC provider, with the authorization code flow and PKCE.
 
 const ENDPOINT = "/api/v1/sign-in";
+const TIMEOUT_MS = 20000;
 
 function base64url(bytes) {
   return btoa(String.fromCharCode(...new Uint8Array(bytes)))
@@ -17,7 +18,8 @@ function ownUrl() {
 
 /* Returns the provider, or null if the gateway has none or cannot reach it. */
 export async function findProvider() {
-  const response = await fetch(ENDPOINT).catch(() => null);
+  const response = await fetch(ENDPOINT, { signal: AbortSignal.timeout(TIMEOUT_MS) })
+    .catch(() => null);
   return response?.ok ? (await response.json()).provider : null;
 }
 
@@ -45,6 +47,7 @@ export async function beginSignIn(provider) {
 async function redeem(grant) {
   const response = await fetch(ENDPOINT, {
     method: "POST",
+    signal: AbortSignal.timeout(TIMEOUT_MS),
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify(grant),
   });

@@ -6,6 +6,7 @@ import { field, openDialog } from "./dialog.js";
 import { el, say, stay, table } from "./dom.js";
 import { bytes, count, plural, rate, span } from "./format.js";
 import { groupTable } from "./groups.js";
+import { keyBrowser } from "./keys.js";
 import { linkLink } from "./links.js";
 import { isTiered, localBytes, tierTiles, tile } from "./overview.js";
 import { publish } from "./publish.js";
@@ -18,7 +19,7 @@ import { topicLink } from "./topics.js";
 // A topic's config omits these settings while they are unset, but the form must offer them.
 const UNSET = { "flush.messages": "", "flush.ms": "" };
 
-async function remove(name) {
+async function remove({ topic: name, topic_instance: instance }) {
   const typed = el("input", { required: true, autocomplete: "off", spellcheck: "false" });
   const isGone = await openDialog(`Delete ${name}?`, [
     el("p", {}, "This deletes the topic and all its records. If the trash is on, you can "
@@ -26,6 +27,8 @@ async function remove(name) {
     field(`Type ${name} to confirm`, typed),
   ], "Delete topic", async () => {
     if (typed.value !== name) throw new Error("The name does not match.");
+    if ((await get(topicPath(name))).topic_instance !== instance)
+      throw new Error("The topic was deleted and created again. Look at the new one first.");
     await send("DELETE", topicPath(name));
   }, true);
   if (!isGone) return;
@@ -35,7 +38,9 @@ async function remove(name) {
 
 function retention(config) {
   const ms = Number(config["retention.ms"]), size = Number(config["retention.bytes"]);
-  if (!hasPolicy(config, "delete")) return ["Latest per key", "compacted, no time or size limit"];
+  if (!hasPolicy(config, "delete"))
+    return hasPolicy(config, "compact") ? ["Latest per key", "compacted, no time or size limit"]
+      : ["Unlimited", "nothing is deleted"];
   const notes = [hasPolicy(config, "compact") && "latest per key",
     size >= 0 && `up to ${bytes(size)} per partition`];
   return [ms < 0 ? "Unlimited" : span(ms), notes.filter(Boolean).join(", ") || null];
@@ -45,10 +50,16 @@ const SIZES = { size: "Size" };
 const TIER_SIZES = { local_bytes: "Local size", remote_bytes: "Object store",
   upload_lag_bytes: "Upload lag" };
 
+/* Whether some offsets may have no record. Only a read of the whole topic could count the rest. */
+function hasGaps({ config, partitions: all }) {
+  return hasPolicy(config, "compact") || all.some((p) => p.cleaned !== undefined);
+}
+
 function partitions(topic) {
   const sizes = topic.partitions.some(isTiered) ? TIER_SIZES : SIZES;
   return table("Partitions", ["Partition", "Leader", "In sync", { text: "Oldest", isNumber: true },
-    { text: "End", isNumber: true }, { text: "Records", isNumber: true },
+    { text: "End", isNumber: true },
+    { text: hasGaps(topic) ? "Offsets" : "Records", isNumber: true },
     ...Object.values(sizes).map((text) => ({ text, isNumber: true }))],
   topic.partitions.map((p) => el("tr", {},
     el("th", { scope: "row" }, el("a", {
@@ -63,7 +74,7 @@ function partitions(topic) {
 
 export async function topic(page, name, tab = "records") {
   const records = tab === "records" ? browser(name, page) : null;
-  let settings = null;
+  let keys = null, settings = null, instance = null;
   return async () => {
     const [details, consumers] = await Promise.all([get(topicPath(name), page.signal),
       tab === "consumers" && get(`${topicPath(name)}/consumers`, page.signal)]);
@@ -73,35 +84,45 @@ export async function topic(page, name, tab = "records") {
     const sum = (of) => details.partitions.reduce((all, p) => all + of(p), 0);
     const offline = details.partitions.filter((p) => p.state === "offline").length;
     records?.setPartitions(details.partitions);
-    if (tab === "settings") settings ??= settingsForm(
+    if (instance && instance !== details.topic_instance) {
+      say(`Topic ${name} was deleted and created again.`);
+      records?.reload();
+      keys = settings = null;
+    }
+    instance = details.topic_instance;
+    if (tab === "keys") keys ??= keyBrowser(name, page);
+    if (tab === "settings") settings ??= settingsForm(page,
       { ...details.config, ...UNSET, ...details.config },
       (await get("topic-settings", page.signal)).settings, () => get(topicPath(name)),
       (changes) => send("PATCH", topicPath(name), { config: changes }));
+    settings?.setConfig(details.config);
     return [
       el("div.head", {}, el("h1", {}, name),
         el("button.main", { type: "button", disabled: isMirror, onclick: async () => {
           if (!await publish(name, details.num_partitions, schema)) return;
           page.refresh();
-          records?.again();
+          records?.onPublished();
         } }, "Publish"),
-        el("button.danger", { type: "button", onclick: () => remove(name) }, "Delete")),
+        el("button.danger", { type: "button", onclick: () => remove(details) }, "Delete")),
       el("dl.tiles", {},
         offline > 0 && tile("Offline", count(offline), "partitions have no leader", true),
         isMirror && tile("Mirror", el("a", { href: linkLink(details.mirror) }, details.mirror),
           "read-only until it is promoted"),
-        tile("Records", count(sum((p) => p.end - p.start)),
-          plural(details.num_partitions, "partition")),
+        tile(hasGaps(details) ? "Offsets" : "Records", count(sum((p) => p.end - p.start)),
+          plural(details.num_partitions, "partition")
+          + (hasGaps(details) ? "; compaction leaves fewer records" : "")),
         tile(details.partitions.some(isTiered) ? "Local size" : "Size",
           bytes(localBytes(details.partitions))),
         tierTiles(details.partitions),
         tile("Records per second", rate(rateNow(`recordsIn/${name}`))),
         tile("Retention", kept, keptNote),
         schema ? tile("Schema", el("a", { href: subjectLink(schema) }, schema)) : null),
-      tabs(topicLink(name), tab, { records: "Records", partitions: "Partitions",
-        consumers: "Consumers", settings: "Settings" }),
+      tabs(topicLink(name), tab, { records: "Records",
+        ...String(details.config["key.index"]) === "true" && { keys: "Keys" },
+        partitions: "Partitions", consumers: "Consumers", settings: "Settings" }),
       tab === "partitions" ? partitions(details)
         : consumers ? groupTable(consumers.consumer_groups, "No group consumes this topic.")
-          : stay(records?.node ?? settings),
+          : stay((records ?? keys ?? settings).node),
     ];
   };
 }

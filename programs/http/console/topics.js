@@ -16,17 +16,23 @@ async function create() {
   const name = el("input", {
     required: true, pattern: "[A-Za-z0-9._\\-]{1,249}", autocomplete: "off" });
   const partitions = el("input", { type: "number", min: 1, value: 1, required: true });
-  const days = el("input", { type: "number", min: 0, step: "any", placeholder: "7" });
+  const days = el("input", { type: "number", min: -1, step: "any", placeholder: "the default" });
+  const isIndexed = el("input", { type: "checkbox" });
+  const configOf = () => {
+    const ms = days.value === "-1" ? -1 : Math.round(Number(days.value) * 86400000);
+    if (days.value && days.value !== "-1" && ms <= 0)
+      throw new Error("The retention must be above 0, or -1 to keep the records forever.");
+    return { ...days.value && { "retention.ms": ms }, ...isIndexed.checked && { "key.index": true } };
+  };
   const isCreated = await openDialog("New topic", [
     field("Name", name, "Letters, digits, '.', '_' and '-'."),
     field("Partitions", partitions, "Up to this many consumers in a group can read in parallel. "
-      + "You can add partitions later, but not remove them."),
-    field("Retention (days)", days),
-  ], "Create topic", () => send("POST", "topics", {
-    name: name.value,
-    num_partitions: Number(partitions.value),
-    config: days.value ? { "retention.ms": Math.round(Number(days.value) * 86400000) } : {},
-  }));
+      + "You cannot remove partitions later."),
+    field("Retention (days)", days, "Older records are deleted. -1 keeps them forever."),
+    field("Index the keys", isIndexed, "Lets you list and read records by key. By default, such a "
+      + "topic keeps its records forever. It cannot get more partitions."),
+  ], "Create topic", () => send("POST", "topics",
+    { name: name.value, num_partitions: Number(partitions.value), config: configOf() }));
   if (!isCreated) return;
   say(`Created topic ${name.value}.`);
   location.hash = topicLink(name.value);
@@ -46,7 +52,7 @@ function row(topic) {
     topic.mirror && el("span.tag", {}, "mirror")),
     el("td.number", {}, count(topic.num_partitions)),
     el("td", {}, health(topic)),
-    el("td.number", {}, count(topic.records)),
+    el("td.number", {}, topic.compacted && "at most ", count(topic.records)),
     el("td.number", {}, bytes(topic.bytes)),
     el("td.number", {}, rate(rateNow(`recordsIn/${topic.topic}`))));
 }

@@ -13,12 +13,19 @@ function credentialsOf(entry) {
   return [...new Set(entry.credentials.map((name) => name.replace(/^SCRAM-.*/, "password")))];
 }
 
+/* A warning if the entry is the user who is signed in. */
+async function selfNote({ name }, text) {
+  const me = await get("me").catch(() => null);
+  return me?.name === name && el("strong.bad", {}, `This is your own login. ${text} `);
+}
+
 /* Creates a user if old is null. Sends only the changed fields. */
 async function edit(page, old = null) {
   const name = el("input", { required: true, autocomplete: "off", autocapitalize: "off" });
   const password = el("input", { type: "password", autocomplete: "new-password" });
   const groups = el("input", { pattern: "[0-9, ]*", value: old?.groups.join(", ") });
   const ids = { uid: idInput(old?.uid, "automatic"), gid: idInput(old?.gid, "the uid") };
+  ids.uid.required = Boolean(old);
   const submit = async () => {
     const body = { name: old?.name ?? name.value.trim() };
     // The same request would change an existing user.
@@ -27,13 +34,16 @@ async function edit(page, old = null) {
     if (password.value) body.password = password.value;
     if (groups.value !== groups.defaultValue)
       body.groups = groups.value.split(/[, ]+/).filter(Boolean).map(Number);
-    if (Object.values(ids).some((input) => input.value !== input.defaultValue))
-      for (const [key, input] of Object.entries(ids))
-        if (input.value) body[key] = Number(input.value);
+    if (Object.values(ids).some((input) => input.value !== input.defaultValue)) {
+      const gid = ids.gid.value || ids.uid.value;
+      if (ids.uid.value) body.uid = Number(ids.uid.value);
+      if (gid) body.gid = Number(gid);
+    }
     await send("POST", "users", body);
   };
   const isDone = await openDialog(old ? `Edit ${old.name}` : "New user", [
-    !old && field("Name", name),
+    old ? await selfNote(old, "Other IDs or groups can take your permissions away.")
+      : field("Name", name),
     field("Password", password,
       old ? "Leave it empty to keep the password." : "Optional. You can create a token later."),
     field("Groups", groups, "Numeric group IDs, separated by commas."),
@@ -71,6 +81,7 @@ async function revoke(page, entry) {
     await send("POST", "users/delete", { name: entry.name, credentials });
   };
   if (!await openDialog(`Revoke credentials of ${entry.name}?`, [
+    await selfNote(entry, "You can lock yourself out."),
     el("p", {}, "Revoking a token also closes the connections that use it."),
     el("fieldset", {}, el("legend", {}, "Credentials"),
       boxes.map((box) => checkbox(box.value, box))),
@@ -79,9 +90,10 @@ async function revoke(page, entry) {
   page.refresh();
 }
 
-function remove(page, { name }) {
-  return confirmRemoval(page, "user", name, "This closes the user's connections. The user's "
-    + "topics, ACLs and quotas remain.", () => send("POST", "users/delete", { name }));
+async function remove(page, { name }) {
+  await confirmRemoval(page, "user", name, [await selfNote({ name }, "You will be locked out."),
+    "This closes the user's connections. The user's topics, ACLs and quotas remain."],
+  () => send("POST", "users/delete", { name }));
 }
 
 function row(entry, page) {

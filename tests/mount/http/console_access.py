@@ -128,6 +128,55 @@ def manage_quotas(page: Browser) -> None:
     submit(page, f"Remove {name}", {}, "Remove quota", "1 of 1 quotas")
 
 
+def check_mistakes(page: Browser) -> None:
+    visit(page, "#/access/quotas", "default user")
+    submit(page, "New quota", {"User": "*", "Groups": "1"}, "Save quota", "already a quota")
+    page.click("Cancel")
+    write("users", "carl uid=1003 gid=7\n")
+    visit(page, "#/access/users", "carl")
+    submit(page, "Edit carl", {"gid": ""}, "Save changes", "Changed user carl")
+    assert "carl uid=1003 gid=1003 " in listing("users")
+    write("users", "remove carl\n")
+    visit(page, "#/access/acls", "17 of 17 ACLs")
+    write("acls", "allow User:carl read topic x\n")
+    submit(page, "Edit allow User:carl read topic x", {"Resource type": "cluster"}, "Save changes",
+           "Select at least one operation")
+    page.click("Cancel")
+    submit(page, "Remove allow User:carl read topic x", {}, "Remove ACL", "17 of 17 ACLs")
+
+
+def sign_in_after_mistakes(page: Browser) -> None:
+    """Each attempt is one request, and the user can start again after Cancel."""
+    page.click("Sign out")
+    submit(page, "", {"Token or password": "pässwörd€"}, "Continue", "only ASCII characters")
+    page.js("""const real = fetch;
+        window.loginCnt = 0;
+        window.fetch = (url, options) => {
+          window.loginCnt += Boolean(options?.headers?.Authorization);
+          return real(url, options);
+        }""")
+    submit(page, "", {"User": "anna"}, "Continue", "Cannot sign in")
+    assert_eq([1, "anna"], page.js("return [loginCnt, arguments[0].value]",
+                                   page.find("field", "User")))
+    page.click("Cancel")
+    submit(page, "Sign in", {"Token or password": ANNA}, "Continue", "Your limits")
+
+
+def refuse_lockout(page: Browser) -> None:
+    rule = "allow User:anna all cluster"
+    write("acls", rule + "\n")
+    visit(page, "#/access/acls", "ACLs; showing")
+    page.fill("Search ACLs", rule)
+    submit(page, "Edit " + rule, {"Principal": "User:bob"}, "Save changes", "Lock yourself out?")
+    page.click("Cancel")
+    page.see("Nothing was changed")
+    page.click("Cancel")
+    page.click("Remove " + rule)
+    page.see("You will no longer be allowed to change users and ACLs")
+    page.click("Remove ACL")
+    wait_until(lambda: rule not in listing("acls"))
+
+
 def inspect_tabs(page: Browser) -> None:
     for path, text in (TABS | {"/audit": "root: acl.change"}).items():
         visit(page, "#/access" + path, text)
@@ -204,12 +253,14 @@ with Broker("--set", "mount.kernel.permissions=false"):
             sign_in(desktop, ROOT)
             manage_users(desktop)
             manage_quotas(desktop)
+            check_mistakes(desktop)
             inspect_tabs(desktop)
             desktop.see("The topic __topicfs_audit-")
             submit(desktop, "", {"Filter": 'value.action = "quota.change"'}, "Show", "found in")
             search_many_rules(desktop)
             visit(desktop, "#/access", "Your limits")
-            submit(desktop, "Sign out", {"Token or password": ANNA}, "Continue", "anna")
+            sign_in_after_mistakes(desktop)
+            refuse_lockout(desktop)
             browse_as_member(desktop)
             follow_while_throttled(desktop)
             browse_with_one_connection(desktop)

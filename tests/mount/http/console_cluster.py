@@ -68,13 +68,17 @@ with Cluster() as cluster:
         # A move away from the broker that is down stays in progress.
         page.click(f"brokers/{dead.number}")
         page.click("Move single 0")
+        page.click("Start move")
+        page.see("The partition is already on these brokers")
         page.fill("Preferred leader", f"broker {there.number}")
         page.click("Start move")
         page.see(f"Move single 0 to broker {there.number}")
+        page.see("Stalled, because the partition has no leader")
         move, = web.get("cluster/operations").json["operations"]
         assert_eq(("single", 0, [there.number]),
                   (move["topic"], move["partition"], move["replicas"]))
         dead.start()
+        page.see("Finished the move of single 0")
         page.see("No moves are in progress")
         assert_eq(str(there.number), here.status("single")[0]["replicas"])
 
@@ -82,3 +86,18 @@ with Cluster() as cluster:
         here.append("topics/single/0", b'{"n":1}\n{"n":2}\n')
         page.js("location.hash = '#/topics/single?filter=value.n>1'")
         page.see("1 record found in 2 scanned")
+
+        # A move whose target dies can be canceled.
+        here.append("topics/single/0", LINES * 20000)
+        here.append("cluster/control", b"set leader.replication.throttled.rate=0\n"
+                    b"set follower.replication.throttled.rate=0\n")
+        here.append("cluster/control", b"reassign single 0 %d\n" % dead.number)
+        dead.kill()
+        page.go(f"#/brokers/{there.number}")
+        page.see(f"Stalled, because broker {dead.number} is down")
+        page.click("Cancel the move of single 0")
+        page.click("Cancel move")
+        page.see("No moves are in progress")
+        assert_eq(str(there.number), here.status("single")[0]["replicas"])
+        assert_eq(400, web.post("topics/single/reassignments",
+                                {"partition": 0, "cancel": True}).status)

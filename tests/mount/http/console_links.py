@@ -35,6 +35,25 @@ def create(page):
     page.see("The link has no mirrors yet")
 
 
+def create_idle(page):
+    """A link needs a new name, and is not shown as healthy without topics."""
+    page.go("#/links")
+    page.click("New link")
+    page.fill("Name", "old")
+    page.fill("bootstrap.servers", f"127.0.0.1:{kafka.port}")
+    page.click("Create link")
+    page.see("A link with this name already exists")
+    page.fill("Name", "idle")
+    page.fill("topics", "none")
+    page.click("Create link")
+    page.click("Start")
+    page.see("no topic of the source matches")
+    page.see("no topics")
+    assert_eq(204, web.ask("DELETE", "links/idle").status)
+    page.go("#/links/old")
+    page.see("The link has no mirrors yet")
+
+
 def configure_link(page):
     page.click("Settings")
     page.see("How long the source must get no record")
@@ -78,6 +97,10 @@ def promote(page):
     confirm(page, "Pause")
     page.see("Finished pause")
     assert_eq("paused", link()["state"])
+    # The source can get records meanwhile.
+    page.see("a paused mirror does not see its source")
+    wait_until(lambda: link()["lag"] is None)
+    page.miss("100%")
     page.click("Resume")
     confirm(page, "Resume")
     page.see("Finished resume")
@@ -116,6 +139,7 @@ with (Cluster(nodes=(1,), listed=(1,)) as source, Beside("kafka", mount=source[1
     append("taken/0", b"local\n")
     with Browser(web.port) as desktop:
         create(desktop)
+        create_idle(desktop)
         configure_link(desktop)
         watch(desktop)
         with Browser(web.port, size=(375, 800), is_dark=True) as phone:

@@ -222,6 +222,8 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     page.click("Save changes")
     page.see("max.message.bytes must be")
     page.go("#/topics/orders")
+    page.click("Discard changes")
+    page.see("Follow live")
     page.click("Delete")
     page.fill("Type orders to confirm", "order")
     page.click("Delete topic")

@@ -15,7 +15,7 @@ def save_and_cancel(warning):
     page.click("Save changes")
     page.see(warning)
     page.click("Cancel")
-    page.miss("can delete records")
+    page.miss("cannot be undone")
     assert_eq(before, read("t/config"))
 
 
@@ -30,7 +30,7 @@ with Broker(), Web() as web, Browser(web.port) as page:
     save_and_cancel("retention.ms from unlimited to the broker's default")
     page.click("Save changes")
     page.click("Save anyway")
-    page.miss("can delete records")
+    page.miss("cannot be undone")
     assert_eq("604800000", setting("retention.ms"))
 
     for name, value in (("retention.bytes", "1000000"), ("cleanup.policy", "compact"),
@@ -49,7 +49,7 @@ with Broker(), Web() as web, Browser(web.port) as page:
         page.fill("retention.ms", value)
         save_and_cancel("retention.ms from unlimited to " + shown)
 
-    page.fill("retention.ms", "700000000")
+    page.fill("retention.ms", "-1")
     page.fill("flush.messages", "1")
     page.click("Save changes")
     wait_until(lambda: b"flush.messages=1\n" in read("t/config"))
