@@ -14,11 +14,11 @@ const PAGE = 50;
 /* Returns the records of one page, and the cursor of the next one or null. */
 async function readPage(topic, prefix, after, signal) {
   const query = new URLSearchParams({ prefix, max_messages: PAGE, decode: true,
-    ...after !== null && { after } });
+    ...after !== null && { cursor: after } });
   const page = Object.fromEntries(children(
     (await getText(`${topicPath(topic)}/values?${query}`, signal)).trim()));
   return { records: [...children(page.messages)].map(([, text]) => parseRecord(text)),
-    next: JSON.parse(page.next ?? "null") };
+    next: JSON.parse(page.next_cursor ?? "null") };
 }
 
 function historyLink(topic, record) {

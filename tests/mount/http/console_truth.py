@@ -3,13 +3,15 @@
 a search gives a user in another time zone the same records."""
 import contextlib
 import csv
+import json
 import os
 import signal
 import subprocess
 
 from browser import Browser
 from clients import Kafka
-from t import CASE_DIR, Broker, append, assert_eq, configure, make_topic, read, topic, wait_until
+from t import (CASE_DIR, MNT, Broker, append, assert_eq, configure, make_topic, read, topic,
+               wait_until)
 from web import Web
 
 ENTER = "\ue007"
@@ -166,6 +168,32 @@ def check_kafka_group():
             '[aria-label="Lag by partition"] td bdi')].map((e) => e.textContent)"""))) == 2, 20)
 
 
+def check_keys():
+    """The list has each key's latest value, in order, and no deleted key."""
+    with open(MNT + "/cluster/control", "ab", buffering=0) as f:
+        f.write(b"create fleet key.index=true num.partitions=3\n")
+    names = [f"site{n % 2}.dev{n:03}" for n in range(120)]
+    for state in "old", "new":
+        append("fleet/all.json", "".join(
+            json.dumps({"key": name, "value": f"{state} {name}"}) + "\n" for name in names).encode())
+    os.unlink(topic("fleet/keys/site1.dev001/value"))
+    expected = [f"new {name}" for name in names[3::2]]
+    page.go("#/topics/fleet")
+    page.click("Keys")
+    page.see("The first 50 keys")
+    page.fill("Prefix", "site1.")
+    page.click("Show")
+    await_shown(page, expected[:50])
+    page.inspect("keys")
+    share()
+    await_shown(other, expected[:50])
+    page.click("Show more")
+    await_shown(page, expected)
+    page.miss("Show more")
+    page.click("History of site1.dev003")
+    await_shown(page, ["old site1.dev003", "new site1.dev003"])
+
+
 def check_layout():
     name = "x" * 249
     make_topic(name)
@@ -192,4 +220,5 @@ with (Broker("--set", "log.cleaner.backoff.ms=20", "--set", "log.retention.check
     check_values()
     check_compacted()
     check_kafka_group()
+    check_keys()
     check_layout()
