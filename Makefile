@@ -54,6 +54,8 @@ $(B)/%.o: %.c $(B)/flags
 	@mkdir -p "$(@D)"
 	$(if $(PROGRESS),$(progress))
 	$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+# Tests spell their 16-byte IDs as text.
+$(B)/tests/%.o: private CFLAGS += -Wno-unterminated-string-initialization
 
 $(FOLDERS:%=$(B)/%.a) $(B)/tests/lib.a:
 	@rm -f $@
