@@ -17,6 +17,9 @@ from lib import release_fd1a0434
 from lib.release_fc7f0ee8 import field
 from lib.releases import BOB, LINES, check_files, read_as, show, unpack, wait_until_online
 
+# The release recorded the boot ID combined with an ID of the file system, which differs between
+# kernels. A broker also accepts a recorded ID that equals the boot ID.
+SAME_BOOT = "a5058bed-0000-4000-0853-000000000001"
 PLACES = ("snapshot", "log")
 PIECES = [bytes([letter]) * 5000 for letter in b"abc"]
 PIECE = 5  # key type of a producer's record

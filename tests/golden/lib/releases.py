@@ -297,7 +297,7 @@ def check_directories(release: str, name: str, boot: str,
             check_metadata(cluster[cnt], shown, gateway)
             check_producers(cluster[cnt], gateway)
             # A single broker does not sync staged batches, so a power loss aborts the transaction.
-            is_aborted = name == "single-killed" and boot != BOOT
+            is_aborted = name == "single-killed" and boot == NEXT_BOOT
             check_transaction(cluster[cnt], shown, gateway, is_aborted)
         check_queue(cluster[1])
         check_uploads(cluster[1])
