@@ -142,7 +142,8 @@ daemon/broker_SRC := broker.c broker_bucket.c broker_health.c broker_host.c brok
 	broker_propose.c broker_settings.c broker_stats.c broker_sweep.c broker_text.c \
 	broker_topic_changes.c broker_topics.c control.c control_create.c control_elect.c \
 	control_jobs.c control_trim.c counters.c follower.c forecast.c gathering.c horizon.c \
-	key_guard.c metrics.c scrape.c setting_log.c shared_settings.c
+	key_guard.c metrics.c scrape.c setting_log.c shared_settings.c control_erase.c \
+	key_erasure.c
 daemon/broker_USES := daemon/registry daemon/trash lib/quota daemon/report lib/record lib/protocol \
 	store lib/net raft/metadata lib/schema replication fusefs daemon/config raft/metalog \
 	daemon/core daemon/coordinators/groups daemon/coordinators/producers \

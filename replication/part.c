@@ -1,4 +1,5 @@
 /* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
+#include "replication/part_erase.h"
 #include "replication/part_expiry.h"
 #include "replication/part_receipts.h"
 #include "replication/part_replica.h"
@@ -543,6 +544,7 @@ void part_fini(struct be_partition *p)
 	part_tier_free(p);
 	part_flush_free(p);
 	part_expiry_free(p);
+	part_erasures_free(p);
 	receipts_free(p);
 }
 

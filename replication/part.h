@@ -65,6 +65,22 @@ struct part_view {
 
 enum be_acks { BE_ACKS_0, BE_ACKS_1, BE_ACKS_ALL };
 
+/* A topic's erasures of keys on this broker (part_erase.h). Indexes are those of the metadata. */
+struct topic_erasure {
+	bool is_possible;
+	bool has_begun; /* at any time, so the logs may have gaps */
+	uint32_t pending_cnt;
+	uint32_t change_cnt; /* rises when an erasure begins or ends */
+	/* The erasures up to these indexes are gone from the local logs, and from the whole disk.
+	 */
+	uint64_t cleaned_index, scrubbed_index;
+	/* The metadata has this broker's report, or can still get one until it has settled_version.
+	 */
+	bool is_reported;
+	uint64_t settled_version;
+	bool must_withdraw; /* the report delays an import */
+};
+
 /* The broker owns topics and partitions. A pointer to either stays valid while its holder has a
  * reference to the topic. Once `deleted` is set, every use fails with ESTALE. */
 struct be_topic {
@@ -96,7 +112,8 @@ struct be_topic {
 	bool wants_keys;      /* cleanup.policy is compact: records without a key are rejected */
 	bool has_key_index;   /* key.index */
 	bool has_stray_key;   /* a local log has a key of another partition (part_key_home.h) */
-	char *schema;	      /* owned; the subject that values are validated against, or NULL */
+	struct topic_erasure erasure;
+	char *schema; /* owned; the subject that values are validated against, or NULL */
 	struct plog_config *log_config; /* owned; private to part.c */
 	struct tier_topic *tiering; /* daemon/tiering's; NULL if tiered storage was never enabled */
 	struct mirror_topic *mirror; /* daemon/mirrors's; NULL if it has never been a mirror */
@@ -128,6 +145,12 @@ struct be_topic {
 static inline bool topic_is_gone(const struct be_topic *t)
 {
 	return t->deleted || t->entry;
+}
+
+/* Whether compaction or an erasure may have removed records from the middle of a log. */
+static inline bool topic_may_have_gaps(const struct be_topic *t)
+{
+	return t->wants_keys || t->erasure.has_begun;
 }
 
 /* Whether consumer groups can read the topic. */
@@ -192,6 +215,8 @@ struct be_partition {
 	struct key_watches *key_watches;
 	/* Owned; NULL unless the log is open and its keys expire (part_expiry.h). */
 	struct part_expiry *expiry;
+	/* Owned; NULL unless erasures are pending (part_erase.h). */
+	struct part_erasures *erasures;
 
 	/* For the mount: parked reads and poll handles that wait for new records, and the group
 	 * streams that are assigned this partition. */
@@ -835,7 +860,8 @@ int64_t part_local_start(struct be_partition *p);
 int64_t part_cold_end(struct be_partition *p);
 /* The decoding work done so far, in records. Long operations use it to decide when to yield. */
 uint64_t part_work(const struct be_partition *p);
-/* A counter that rises when compaction changes the log. -1 if the partition is read remotely. */
+/* A counter that rises when compaction or an erasure changes the log. -1 if the partition is read
+ * remotely. */
 int64_t part_rewrite_cnt(const struct be_partition *p);
 /* After part_batch() failed with -EIO: finds where the corruption starts, where the log resumes,
  * and the intact parts of the batch in between. See plog_pass_damage(). */

@@ -1,5 +1,6 @@
 /* Classifies the results of reads, and waits for the next attempt; see part_cursor.h. */
 #include "replication/part_cursor.h"
+#include "replication/part_erase.h"
 #include "replication/part_fitness.h"
 #include "replication/part_replica.h"
 
@@ -273,7 +274,9 @@ static enum part_result pass_damage(struct part_cursor *c, int64_t end, struct p
 static enum part_result read_batch(struct part_cursor *c, int64_t end, struct part_reading *ret)
 {
 	const struct batch *b = NULL;
-	typeof(part_batch) *get = c->flags & CURSOR_STORED ? part_batch_stored : part_batch;
+	typeof(part_batch) *get = c->flags & CURSOR_UNFILTERED ? part_batch_unfiltered
+				  : c->flags & CURSOR_STORED   ? part_batch_stored
+							       : part_batch;
 	int r = get(c->part, c->offset, &b);
 
 	/* A device may deliver at the second attempt what it has failed to read. */

@@ -59,6 +59,8 @@ enum part_cursor_flags {
 	CURSOR_PASSES_DAMAGE = 2,
 	/* It reads with part_batch_stored(), so `recs` may be NULL. */
 	CURSOR_STORED = 4,
+	/* For a search that must find every batch that was appended. See part_erase.h. */
+	CURSOR_UNFILTERED = 8,
 };
 
 struct cursor_load;

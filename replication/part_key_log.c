@@ -5,7 +5,9 @@
 #include "replication/part_key_log.h"
 
 #include "lib/base/log.h"
+#include "replication/part_erase.h"
 #include "replication/part_replica.h"
+#include "store/copy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -38,6 +40,25 @@ const char *key_log_explain(const struct be_partition *p)
 
 /* ---- Lookups ---- */
 
+static int next_visible(struct be_partition *p, struct record_key key, int64_t offset, int64_t stop,
+			const struct batch **ret)
+{
+	for (;;) {
+		int r = plog_key_next(p->log, key, offset, stop, ret);
+		const struct erased_key *erased = r ? NULL : part_find_erasure(p, *ret, 0);
+		int64_t epoch_end;
+		int32_t epoch;
+
+		if (!erased)
+			return r;
+		offset = (*ret)->head.base_offset + 1;
+		r = plog_epoch_end(p->log, erased->epoch, &epoch, &epoch_end);
+		if (r)
+			return r;
+		offset = MAX(offset, MIN(erased->end, epoch_end));
+	}
+}
+
 int key_log_next(struct be_partition *p, const struct part_view *v, struct record_key key,
 		 int64_t offset, const struct batch **ret)
 {
@@ -49,7 +70,7 @@ int key_log_next(struct be_partition *p, const struct part_view *v, struct recor
 		return -ENODATA;
 	if (offset < p->log->start_offset)
 		return -EOPNOTSUPP;
-	r = plog_key_next(p->log, key, offset, v->end, ret);
+	r = part_check_erasures(p) ?: next_visible(p, key, offset, v->end, ret);
 	POST(r || ((*ret)->head.base_offset >= offset && (*ret)->head.base_offset < v->end));
 	return r;
 }
@@ -62,7 +83,10 @@ int key_log_last(struct be_partition *p, const struct part_view *v, struct recor
 	before = MIN(before, v->end);
 	if (before <= v->start)
 		return -ENODATA;
-	r = plog_key_last(p->log, key, v->start, before, ret);
+	r = part_check_erasures(p) ?: plog_key_last(p->log, key, v->start, before, ret);
+	/* All earlier records of the key are hidden too. */
+	if (!r && part_find_erasure(p, *ret, 0))
+		return -ENODATA;
 	POST(r || ((*ret)->head.base_offset >= v->start && (*ret)->head.base_offset < before));
 	return r == -ENODATA && v->start < p->log->start_offset ? -EOPNOTSUPP : r;
 }
@@ -87,14 +111,27 @@ int key_log_back(struct be_partition *p, const struct part_view *v, struct recor
 int key_log_list(struct be_partition *p, const struct part_view *v, const struct key_listing *l,
 		 struct key_item *ret)
 {
+	const bool filters = part_hidden_end(p) > v->start;
+	struct key_listing at = *l;
+	int r;
+
 	if (v->start < p->log->start_offset)
 		return -EOPNOTSUPP;
-	return plog_key_list(p->log, l, v->start, v->end, ret);
+	at.wants_records |= filters;
+	r = part_check_erasures(p) ?: plog_key_list(p->log, &at, v->start, v->end, ret);
+	if (r || !filters || !ret->has_value)
+		return r;
+	ret->has_value = !part_find_erasure(p, ret->batch, 0);
+	if (!ret->has_value || !l->wants_records)
+		ret->batch = NULL;
+	return 0;
 }
 
 int key_log_scan(struct be_partition *p, const struct part_view *v, struct record_key prefix,
 		 int64_t offset, const struct batch **ret, int64_t *ret_end)
 {
+	int r;
+
 	*ret_end = offset;
 	if (offset < v->start)
 		return -ESTALE;
@@ -102,7 +139,11 @@ int key_log_scan(struct be_partition *p, const struct part_view *v, struct recor
 		return -ENODATA;
 	if (offset < p->log->start_offset)
 		return -EOPNOTSUPP;
-	return plog_key_scan(p->log, prefix, ret_end, v->end, ret);
+	r = part_check_erasures(p) ?: plog_key_scan(p->log, prefix, ret_end, v->end, ret);
+	if (r || !part_find_erasure(p, *ret, 0))
+		return r;
+	++*ret_end;
+	return -EINPROGRESS;
 }
 
 /* ---- Responses ---- */

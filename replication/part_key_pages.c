@@ -36,6 +36,9 @@ static bool is_current(const struct part_far *far, const struct question *q)
 	const struct part_view *v = &q->answer.view;
 	const uint64_t since = parts_since(far->part->topic->all);
 
+	/* The replica may not have known of an erasure yet. */
+	if (far->part->erasures)
+		return q->round >= since;
 	if (q->round >= since)
 		return true;
 	return v->start == far->view.start &&

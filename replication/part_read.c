@@ -4,10 +4,12 @@
  * If the bucket has only a gap from there on, the call continues in the local log.
  */
 #include "replication/part_cursor.h"
+#include "replication/part_erase.h"
 #include "replication/part_key_log.h"
 #include "replication/part_replica.h"
 #include "replication/part_tier.h"
 #include "store/copy.h"
+#include "store/erase.h"
 #include "store/log/segment.h"
 
 #include <errno.h>
@@ -29,6 +31,8 @@ static uint64_t end_pos_of(const struct be_partition *p)
 
 /* A search that has passed this many blocks reports its progress instead of a miss. */
 #define SEARCH_STEPS_MAX 4U
+/* part_back() reads the records to find the hidden ones. Beyond this number, it counts them too. */
+#define BACK_EXACT_MAX 65536
 
 /* The reader, if the partition is tiered and read on this broker. */
 static struct tier_reader *reader_of(struct be_partition *p)
@@ -372,7 +376,8 @@ int64_t part_rewrite_cnt(const struct be_partition *p)
 {
 	if (p->far || !p->log)
 		return -1;
-	return (int64_t)p->log->rewrite_cnt + (p->tier ? part_remote(p)->rewrite_cnt : 0);
+	return (int64_t)p->log->rewrite_cnt + p->topic->erasure.change_cnt +
+	       (p->tier ? part_remote(p)->rewrite_cnt : 0);
 }
 
 static int back_in_both_tiers(struct be_partition *p, int64_t offset, int64_t n,
@@ -422,7 +427,21 @@ static int back(struct be_partition *p, int64_t offset, int64_t n, bool counts_s
 int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
 	      int64_t *ret_cnt)
 {
-	return back(p, offset, n, false, ret_offset, ret_cnt);
+	const bool filters = !p->far && part_hidden_end(p) && n <= BACK_EXACT_MAX;
+	int64_t cnt, hidden_cnt = 0;
+	int r;
+
+	*ret_cnt = 0;
+	do {
+		r = back(p, offset, n - *ret_cnt, false, ret_offset, &cnt);
+		if (!r && filters)
+			r = part_count_hidden(p, *ret_offset, offset, &hidden_cnt);
+		if (r)
+			return r;
+		*ret_cnt += cnt - hidden_cnt;
+		offset = *ret_offset;
+	} while (hidden_cnt);
+	return 0;
 }
 
 int part_back_offsets(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
@@ -523,8 +542,15 @@ int part_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part
 	struct plog_extent e;
 	int r;
 
-	if (is_remote_pos(p, pos))
-		return part_far_bytes(p, pos, max_len, ret, ret_next);
+	r = part_check_erasures(p);
+	if (r || is_remote_pos(p, pos))
+		return r ?: part_far_bytes(p, pos, max_len, ret, ret_next);
+	if (p->erasures)
+		store_withdraw_segments(p->log);
+	if (part_hidden_end(p) && pos >= part_view(p)->start_pos && pos < part_view(p)->end_pos)
+		r = part_visible_bytes(p, pos, &max_len, ret_next);
+	if (r)
+		return r;
 	if (p->far)
 		end = MIN(end, part_view(p)->end_pos);
 	if (reader_of(p) && pos < MAX(p->log->start_pos, part_view(p)->start_pos))
@@ -539,8 +565,9 @@ int part_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part
 
 int part_held_bytes(struct segment *seg, uint64_t pos, size_t max_len, struct part_bytes *ret)
 {
+	const struct be_partition *p = seg->plog->owner;
 	struct plog_extent e;
-	int r = plog_extent_held(seg, pos, max_len, &e);
+	int r = p->erasures ? -ENXIO : plog_extent_held(seg, pos, max_len, &e);
 
 	if (!r)
 		take_extent(&e, ret);
@@ -583,12 +610,10 @@ void part_unhold(struct segment *seg)
 	segment_unhold(seg);
 }
 
-int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
+static int seek_stored_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
 {
 	int r;
 
-	if (p->far)
-		return query_remote(p, LOOK_SEEK_DATA, (int64_t)pos, 0, (int64_t *)ret_pos);
 	if (p->tier)
 		pos = MAX(pos, part_view(p)->start_pos);
 	r = is_cold_pos(p, pos) ? tier_read_seek_data(reader_of(p), pos, ret_pos) : -ENODATA;
@@ -596,6 +621,20 @@ int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
 		return part_tier_result(p, r);
 	r = pos < end_pos_of(p) ? plog_seek_data(p->log, pos, ret_pos) : -ENXIO;
 	return !r && *ret_pos >= end_pos_of(p) ? -ENXIO : r;
+}
+
+int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
+{
+	size_t len = 1;
+	int r;
+
+	if (p->far)
+		return query_remote(p, LOOK_SEEK_DATA, (int64_t)pos, 0, (int64_t *)ret_pos);
+	r = seek_stored_data(p, pos, ret_pos);
+	if (r || !part_hidden_end(p))
+		return r;
+	r = part_visible_bytes(p, *ret_pos, &len, ret_pos);
+	return r == -ENXIO && *ret_pos < part_view(p)->end_pos ? 0 : r;
 }
 
 static int get_batch(struct be_partition *p, int64_t offset, typeof(plog_batch) *get_local,
@@ -625,9 +664,26 @@ static int get_batch(struct be_partition *p, int64_t offset, typeof(plog_batch) 
 	return r;
 }
 
-int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
+int part_batch_unfiltered(struct be_partition *p, int64_t offset, const struct batch **ret)
 {
 	return get_batch(p, offset, plog_batch, ret);
+}
+
+static int get_visible(struct be_partition *p, int64_t offset, typeof(plog_batch) *get_local,
+		       const struct batch **ret)
+{
+	const int r = part_check_erasures(p);
+
+	if (r)
+		return r;
+	/* A batch can start before the offset, but never spans a tombstone of an erasure. */
+	return p->erasures && offset < part_hidden_end(p) ? part_visible_batch(p, offset, ret)
+							  : get_batch(p, offset, get_local, ret);
+}
+
+int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
+{
+	return get_visible(p, offset, plog_batch, ret);
 }
 
 bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct batch **ret)
@@ -639,13 +695,14 @@ bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct ba
 
 int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret)
 {
-	return get_batch(p, offset, plog_batch_stored, ret);
+	return get_visible(p, offset, plog_batch_stored, ret);
 }
 
 /* Limits the run to the committed records. Returns false if the local log does not have it. */
 static bool limit_run(struct be_partition *p, struct stored_run *run)
 {
-	if (p->far || !p->is_open || run->offset < part_local_start(p))
+	if (p->far || !p->is_open || run->offset < MAX(part_local_start(p), part_hidden_end(p)) ||
+	    part_check_erasures(p))
 		return false;
 	run->end = MIN(run->end, end_of(p));
 	return true;
@@ -764,6 +821,8 @@ const char *part_error(const struct be_partition *p, int err)
 		       "prefix: upgrade them";
 	if (err == -EACCES && p->far)
 		return SCOPE_DENIED_TEXT;
+	if (err && err == part_check_erasures(p))
+		return UNVERIFIED_TEXT;
 	if (err == -EHOSTUNREACH && p->far)
 		return part_far_fault(p);
 	return err == -EIO || (err == -EHOSTUNREACH && p->tier && p->tier->has_fault)

@@ -113,9 +113,11 @@ static bool is_fresh(const struct part_far *far, const struct question *q)
 {
 	/* Each read of an idle key would otherwise add an empty range that the next one follows. */
 	bool is_empty = look_has_records(q->look.what) && !q->data.len;
+	/* Only batches are filtered here, and the replica may not have known of an erasure yet. */
+	bool may_be_erased = far->part->erasures && q->look.what != LOOK_BATCHES;
 
 	return !q->round || q->round >= parts_since(all_of(far)) ||
-	       (has_data(q) && !is_empty && !(q->is_done && q->answer.err));
+	       (has_data(q) && !is_empty && !may_be_erased && !(q->is_done && q->answer.err));
 }
 
 /* Whether q requests, or has received, the data that l asks for. */
@@ -380,6 +382,22 @@ void part_far_anew(struct be_partition *p)
 	p->far->watch_tries = 0;
 	p->far->fail_fast_ms = INT64_MIN;
 	p->far->is_confirmed = false;
+}
+
+void part_far_discard(struct be_partition *p)
+{
+	if (!p->far || p->is_dormant)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &p->far->requests) {
+		struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		if (!q->is_done) {
+			q->look.id = ++p->topic->all->look_id;
+			q->due_ms = INT64_MIN;
+		} else if (q->data.len) {
+			part_far_forget(p->far, q);
+		}
+	}
 }
 
 bool part_is_away(const struct be_partition *p)
@@ -678,7 +696,8 @@ int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct 
 		*ret_next = (uint64_t)q->answer.v[0];
 	if (r)
 		return r;
-	fetch_next(far, q);
+	if (!p->erasures)
+		fetch_next(far, q);
 	*ret = (struct part_bytes){ .mem = q->data.data + (pos - (uint64_t)q->from),
 				    .file = p->replica->serial,
 				    .os_fd = -1,

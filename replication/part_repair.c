@@ -19,6 +19,7 @@
  *
  * A log that failed to open is opened again.
  */
+#include "replication/part_erase.h"
 #include "replication/part_fitness.h"
 #include "replication/part_replica.h"
 
@@ -341,7 +342,9 @@ void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, si
 	}
 	is_value = log->lack_cnt > 0;
 	was = part_may_block(all, true);
-	r = is_value ? 0 : part_rebuild_on_export(p->replica, batches, len);
+	r = part_before_import(p, 0);
+	if (!r && !is_value)
+		r = part_rebuild_on_export(p->replica, batches, len);
 	if (!r)
 		r = store_mend(all->store, log, offset, batches, len);
 	part_may_block(all, was);

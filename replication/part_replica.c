@@ -1,4 +1,5 @@
 #include "replication/part_replica.h"
+#include "replication/part_erase.h"
 #include "replication/part_fitness.h"
 
 #include "lib/base/assert.h"
@@ -363,6 +364,25 @@ int part_replica_raise_start(struct part_replica *pr, int64_t to)
 	return 0;
 }
 
+/* The data has the leader's senders, if any, and then an export. */
+static int import(struct part_replica *pr, const void *data, size_t senders_len, size_t len)
+{
+	const uint8_t *batches = (const uint8_t *)data + senders_len;
+	struct parts *all = all_of(pr);
+	struct plog *log = pr->part->log;
+	int r = part_before_import(pr->part, log->next_offset);
+
+	/* A loaded sequence table would miss these batches, and accept their retries. */
+	ASSERT(!pr->part->has_sequences);
+	if (!r)
+		r = part_rebuild_on_export(pr, batches, len - senders_len);
+	if (!r && senders_len)
+		r = store_import_sequences(all->store, log, data, senders_len);
+	return r
+		       ?: store_import(all->store, log, all->events.now_ms(all->events.ctx),
+				       batches, len - senders_len, pr->part->topic->internal);
+}
+
 /* Returns -EALREADY for a response to an outdated fetch. */
 static int apply_response(struct part_replica *pr, const struct replica_answer *a, const void *data,
 			  size_t len)
@@ -407,16 +427,7 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 		return r == -EIO && log->is_damaged ? part_cut_damaged(pr, INT32_MAX, to) : r;
 	}
 	if (len > senders_len) {
-		/* A loaded sequence table would miss these batches, and accept their retries. */
-		ASSERT(!pr->part->has_sequences);
-		r = part_rebuild_on_export(pr, (const uint8_t *)data + senders_len,
-					   len - senders_len);
-		if (!r && senders_len)
-			r = store_import_sequences(all->store, log, data, senders_len);
-		if (!r)
-			r = store_import(all->store, log, all->events.now_ms(all->events.ctx),
-					 (const uint8_t *)data + senders_len, len - senders_len,
-					 pr->part->topic->internal);
+		r = import(pr, data, senders_len, len);
 		/* The leader that moved the start of this empty mirror has been replaced since. */
 		if (r == -ERANGE && !log->end_pos && log->start_offset > a->start)
 			return restart_log(pr, a, NULL, 0);

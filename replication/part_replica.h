@@ -463,6 +463,8 @@ void part_far_tend(struct be_partition *p);
 bool part_far_is_active(const struct be_partition *p);
 /* The leader or the live brokers have changed: schedules all requests to be sent again. */
 void part_far_anew(struct be_partition *p);
+/* Drops the responses that have records, including those that are on their way. */
+void part_far_discard(struct be_partition *p);
 /* The metadata, or the set of reachable brokers, may have changed. */
 void part_far_on_set(struct be_partition *p);
 /* Like part_fetch() if a remote read caused the last -EAGAIN. Otherwise returns -ENOENT. */

@@ -2,6 +2,7 @@
 
 #include "lib/base/assert.h"
 #include "lib/base/log.h"
+#include "replication/part_erase.h"
 #include "replication/part_replica.h"
 #include "store/copy.h"
 #include "store/log/segment.h"
@@ -56,7 +57,8 @@ static bool has_diverged(struct be_partition *p, const struct tier_extent *e)
 		return false;
 	/* Compaction leaves gaps in the positions. */
 	if (log->start_offset == e->end)
-		return log->start_pos != e->end_pos && !log->config.compact;
+		return log->start_pos != e->end_pos && !log->config.compact &&
+		       !p->topic->erasure.has_begun;
 	was = part_may_block(p->topic->all, true);
 	is_found = plog_walk_heads(log, e->end - 1, take_head, &h) == 1 && h.base_offset < e->end;
 	part_may_block(p->topic->all, was);
@@ -131,8 +133,10 @@ int part_download(struct be_partition *p, bool is_first, const struct tier_span 
 {
 	struct parts *all = p->topic->all;
 	bool was = part_may_block(all, true);
-	int r = is_first ? restart(p, span->start, span->start_pos) : 0;
+	int r = part_before_import(p, span->start) ? -ECANCELED : 0;
 
+	if (!r && is_first)
+		r = restart(p, span->start, span->start_pos);
 	if (!r)
 		r = store_import(all->store, p->log, all->events.now_ms(all->events.ctx), export,
 				 len, false);

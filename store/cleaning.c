@@ -16,11 +16,14 @@
 #include "store/store_impl.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 /* Logs are looked at that often. */
 #define CLEAN_CHECK_MS 15000
 /* One that could not be cleaned is left alone for so long. */
 #define CLEAN_RETRY_MS 600000
+/* Other jobs wait this long for an erasure to ask again. */
+#define ERASURE_TURN_MS 200
 /* A step can open or create files, so it counts as at least this many bytes of a slice. */
 #define STEP_BYTES_MIN (CLEAN_SLICE_BYTES / 16)
 
@@ -207,6 +210,8 @@ static void clean_end(struct store *s)
 	cleaner_free(s->clean.cleaner);
 	packing_free(s->clean.packing);
 	mending_free(s->clean.mending);
+	free(s->erasure.keys.v);
+	s->erasure.keys = (struct erased_keys){};
 	part->cleaning = false;
 	s->clean.cleaner = NULL;
 	s->clean.packing = NULL;
@@ -223,7 +228,8 @@ static void clean_give_up(struct store *s, int err)
 	static const char *const done[] = { [CLEAN_RECORDS] = "compacted",
 					    [CLEAN_PACK] = "compressed",
 					    [CLEAN_MEND] = "repaired",
-					    [CLEAN_TRIM] = "trimmed" };
+					    [CLEAN_TRIM] = "trimmed",
+					    [CLEAN_ERASE] = "erased" };
 	const char *what = done[s->clean.job];
 	struct part *part = s->clean.part;
 
@@ -261,6 +267,7 @@ void clean_raised(struct store *s, struct part *part)
 	switch (s->clean.job) {
 	case CLEAN_RECORDS:
 	case CLEAN_TRIM:
+	case CLEAN_ERASE:
 		err = cleaner_new(p, part->clean_base, store_steady_ms(s), slots_max(s),
 				  &s->clean.cleaner);
 		if (err)
@@ -269,6 +276,8 @@ void clean_raised(struct store *s, struct part *part)
 		cleaner_hold_tombstones(s->clean.cleaner, hold_of(part));
 		if (s->clean.job == CLEAN_TRIM)
 			cleaner_set_trim(s->clean.cleaner);
+		if (s->clean.job == CLEAN_ERASE)
+			cleaner_set_erasure(s->clean.cleaner, &s->erasure.keys);
 		break;
 	case CLEAN_PACK:
 		err = packing_new(p, part->clean_base, &s->clean.packing);
@@ -318,15 +327,18 @@ static void clean_tell(struct store *s)
 	struct cleaner_stats st;
 
 	cleaner_stats(s->clean.cleaner, &st);
+	if (s->clean.job == CLEAN_ERASE)
+		erasure_on_rewritten(s);
 	/* There were no tombstones that could go. */
 	if (!st.segments) {
 		clean_end(s);
 		return;
 	}
 	LOG_AT(LOG_INFO, s->clean.part->plog->dir, 0,
-	       "compacted: %u segments, %llu records removed, %llu bytes reduced to %llu",
-	       st.segments, (unsigned long long)st.records_gone,
-	       (unsigned long long)st.bytes_before, (unsigned long long)st.bytes_after);
+	       "%s: %u segments, %llu records removed, %llu bytes reduced to %llu",
+	       s->clean.job == CLEAN_ERASE ? "erased" : "compacted", st.segments,
+	       (unsigned long long)st.records_gone, (unsigned long long)st.bytes_before,
+	       (unsigned long long)st.bytes_after);
 	clean_end(s);
 }
 
@@ -447,6 +459,11 @@ void clean_tick(struct store *s)
 	}
 	if (s->space_full && retention_trim(s))
 		return;
+	if (s->erasure.wants_turn) {
+		s->erasure.wants_turn = false;
+		s->clean.due_ms = s->mono_ms + ERASURE_TURN_MS;
+		return;
+	}
 	part = find_due(s, &end);
 	/* All logs have been looked at, and none is to be cleaned. */
 	if (!part && s->clean.due_ms > s->mono_ms) {

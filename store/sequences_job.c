@@ -46,7 +46,8 @@ static int64_t safe_end(const struct part *part)
 /* The offset before which batches are about to be removed. */
 static int64_t removal_end(const struct store *s, const struct part *part)
 {
-	if (part->raise != R_SEQUENCES || (part->cleaning && s->clean.job != CLEAN_RECORDS))
+	if (part->raise != R_SEQUENCES ||
+	    (part->cleaning && s->clean.job != CLEAN_RECORDS && s->clean.job != CLEAN_ERASE))
 		return 0;
 	return MIN(part->cleaning ? part->clean_base : part->raise_offset, safe_end(part));
 }

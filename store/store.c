@@ -121,6 +121,7 @@ void store_free(struct store *s)
 	for (unsigned i = 0; i < STORE_WRITE_OUTS; i++)
 		segment_unref(s->outs[i].seg);
 	cleaner_free(s->clean.cleaner);
+	free(s->erasure.keys.v);
 	packing_free(s->clean.packing);
 	mending_free(s->clean.mending);
 	if (s->scrub.scrub)

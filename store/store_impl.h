@@ -27,6 +27,7 @@
 
 #include "lib/base/sentence.h"
 #include "lib/base/table.h"
+#include "lib/record/erased.h"
 #include "store/checkpoint.h"
 #include "store/journal.h"
 #include "store/log/cleaner.h"
@@ -96,7 +97,7 @@ enum fsync_state { F_IDLE, F_WANT, F_WRITE, F_PLACE, F_POINT };
 enum raise_state { R_NONE, R_SYNC, R_SEQUENCES, R_CKPT_WAIT, R_CKPT, R_FORGET, R_FORGET_WRITE };
 
 /* What a log is made ready for by the states of a raised start. */
-enum clean_job { CLEAN_RECORDS, CLEAN_PACK, CLEAN_MEND, CLEAN_TRIM };
+enum clean_job { CLEAN_RECORDS, CLEAN_PACK, CLEAN_MEND, CLEAN_TRIM, CLEAN_ERASE };
 
 #define NO_BLOCK UINT64_MAX
 
@@ -374,6 +375,9 @@ struct store {
 	struct {
 		bool is_wanted, has_spooled;
 		uint64_t seed, end_block; /* it is complete when this ring reaches this block */
+		/* For CLEAN_ERASE. Its index is 0 if the log has got other records since. */
+		struct erased_keys keys;
+		bool wants_turn; /* an erasure has found the cleaner busy */
 	} erasure;
 
 	struct {
@@ -438,6 +442,8 @@ bool saving_on_disk(struct store *s, struct disk_req *req);
 /* erase.c */
 /* If it returns true, call journal_kick() next. */
 bool erasure_tick(struct store *s);
+/* CLEAN_ERASE has gone through all its segments. */
+void erasure_on_rewritten(struct store *s);
 
 /* indexing.c */
 void indexing_tick(struct store *s);

@@ -270,6 +270,8 @@ bool mount_may_propose(const struct metadata *md, uint32_t broker_uid, bool igno
 	case METADATA_CONFIG:
 	case METADATA_PERMS:
 		return may_change_topic(&p);
+	case METADATA_ERASE:
+		return cmd->erasure.action == ERASURE_BEGIN && may_change_topic(&p);
 	case METADATA_GROUP_CONFIG:
 	case METADATA_GROUP_PERMS:
 		return may_change_group(&p);

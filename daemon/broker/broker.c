@@ -226,6 +226,7 @@ static void on_applied(void *ctx, const struct metadata_result *res, struct comp
 			LOG_AT(LOG_INFO, "cluster", 0,
 			       "broker settings changed; see cluster/overrides");
 		tiering_on_applied(b->host.tiering, res);
+		key_erasure_on_applied(b, res);
 		setting_log_forecast(b);
 		/* In a cluster's log a BROKER is from before. */
 		if ((res->kind == METADATA_BROKER && !b->host.cluster) ||
@@ -735,6 +736,7 @@ void broker_fini(struct broker *b)
 	shared_settings_fini(&b->shared);
 	counters_fini(&b->counters);
 	horizons_fini(&b->horizons);
+	timer_cancel(&b->key_erasure.step);
 	parts_drop_waiters(b->host.parts);
 	if (b->front.host)
 		streams_fini(&b->streams);

@@ -11,6 +11,7 @@
 #include "daemon/access/audit_writer.h"
 #include "daemon/broker/counters.h"
 #include "daemon/broker/horizon.h"
+#include "daemon/broker/key_erasure.h"
 #include "daemon/broker/setting_log.h"
 #include "daemon/broker/shared_settings.h"
 #include "daemon/config/commands.h"
@@ -85,14 +86,15 @@ struct broker {
 
 	int64_t started_ms;
 	struct audit_writer audit;
-	/* Pending deletions of records, elections and forecasts. Each is one allocation with its
-	 * link first. */
+	/* Pending deletions of records, erasures, elections and forecasts. Each is one allocation
+	 * with its link first. */
 	struct list trims;
 	struct setting_log setting_log;
 	struct shared_settings shared;
 	struct scrape *scrape;
 	struct counters counters;
 	struct horizons horizons;
+	struct key_erasure key_erasure;
 	struct busiest busiest;
 	struct gateway_reports *reports;
 	struct kafka_front front;

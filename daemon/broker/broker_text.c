@@ -138,6 +138,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		if (part_state(p) != PART_ONLINE)
 			buf_printf(out, " state=%s", part_state_name(part_state(p)));
 		tiering_status(b->host.tiering, p, !is_placed || knows_ends(p), out);
+		key_erasure_status(b, p, out);
 		if (shows_internal)
 			buf_printf(out, " internal=%s", mt->is_internal ? "true" : "false");
 		if (is_placed)

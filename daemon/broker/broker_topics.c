@@ -232,6 +232,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	}
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		part_on_config(t->parts[i]);
+	key_erasure_on_topic(b, t, mt);
 	part_keys_on_topic(t);
 	tiering_on_topic(b->host.tiering, t, mt, &c);
 	mirrors_on_topic(b->host.mirrors, t, mt);

@@ -304,6 +304,11 @@ static int reject_create(struct control *c, char **args)
 	return why_fail(c->why, -EINVAL, "create must be the only line in its write");
 }
 
+static int reject_erase(struct control *c, char **args)
+{
+	return why_fail(c->why, -EINVAL, "erase must be the only line in its write");
+}
+
 static int reject_trash(struct control *c, char **args)
 {
 	return why_fail(c->why, -EINVAL, "purge or restore must be the only line in its write");
@@ -550,6 +555,7 @@ static const struct control_command {
 	{ "delete-records", 3, "delete-records TOPIC PARTITION OFFSET|latest", delete_records },
 	{ "drain", 1, "drain ID", drain },
 	{ "elect", 1, "elect TOPIC|all", elect },
+	{ "erase", 2, "erase TOPIC KEY", reject_erase },
 	{ "features", 0, "features", features },
 	{ "finalize", 0, "finalize", finalize },
 	{ "flush", 0, "flush", flush },
@@ -707,6 +713,8 @@ int be_cluster_control(struct host *host, const struct be_caller *caller, const 
 		return trash_control(&c.b->trash, caller, lines, token, why);
 	if (control_is_create(lines.text, lines.len))
 		return control_create(c.b, caller, lines.text, lines.len, token, why);
+	if (control_is_erase(lines))
+		return control_erase(c.b, caller, lines, token, why);
 	err = do_lines(&c, lines.text, lines.len);
 	if (!err && c.settings.override_mask)
 		err = change_settings(&c, token);

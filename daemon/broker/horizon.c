@@ -10,15 +10,21 @@
 #include <stdlib.h>
 
 #define REPORT_MS 10000
+#define HURRIED_MS 100
 
 struct horizon {
 	int64_t reported_ms; /* on the clock of store_steady_ms(); 0 before the first report */
+	uint64_t reported_index;
 
 	/* On the coordinator: a monotonic time that is the horizon once the tenure's partitions are
 	 * synced up to `ends`. It is valid only for that load of the shard. */
 	int64_t candidate_ms;
 	struct buf ends; /* an i64 for each partition; empty if there is no candidate */
 	int64_t load_cnt;
+	uint64_t candidate_index;
+	/* This index had been applied at that time. It is the next candidate_index. */
+	uint64_t seen_index;
+	int64_t seen_ms;
 };
 
 static int64_t oldest_of_groups(struct host *host, uint32_t shard)
@@ -71,7 +77,7 @@ static struct horizon_shards *shards_of(struct horizons *all, struct host *host,
 
 static bool has_coordinators(const struct host *host)
 {
-	return host->cluster && host->groups && host->transactions && host->producers;
+	return host->groups && host->transactions && host->producers;
 }
 
 void horizons_on_report(struct horizons *all, struct host *host, uint32_t node, const void *data,
@@ -92,25 +98,52 @@ void horizons_on_report(struct horizons *all, struct host *host, uint32_t node, 
 	while (cur_left(&in)) {
 		uint32_t shard = cur_get_le32(&in);
 		int64_t age_ms = (int64_t)cur_get_le64(&in);
+		uint64_t index = cur_get_le64(&in);
 
 		if (in.err || shard >= shards->cnt || age_ms < 0)
 			return;
-		if (tenure_node(kinds[kind].tenure(host, shard)) == node)
-			shards->v[shard].reported_ms = MAX(now_ms, age_ms) - age_ms;
+		if (tenure_node(kinds[kind].tenure(host, shard)) != node)
+			continue;
+		shards->v[shard].reported_ms = MAX(now_ms, age_ms) - age_ms;
+		shards->v[shard].reported_index = MAX(shards->v[shard].reported_index, index);
 	}
 }
 
 /* ---- Reporting ---- */
 
-static void take_candidate(struct horizon *h, const struct tenure *t, int64_t candidate_ms)
+/* NULL if the log does not exist yet, so that there are no commits. */
+static const struct be_topic *topic_of(const struct tenure *t)
 {
-	h->candidate_ms = candidate_ms;
+	return host_topic_find(t->host, tenure_topic_name(t));
+}
+
+static void take_index(struct horizon *h, const struct tenure *t, int64_t oldest_ms,
+		       int64_t mono_ms)
+{
+	const uint64_t applied = metadata_applied_index(host_metadata(t->host));
+
+	if (h->load_cnt != t->load_cnt)
+		h->candidate_index = h->seen_index = 0;
+	if (h->seen_index && oldest_ms <= h->seen_ms)
+		return;
+	h->candidate_index = oldest_ms == INT64_MAX ? applied : h->seen_index;
+	h->seen_index = applied;
+	h->seen_ms = mono_ms;
+}
+
+static void take_candidate(struct horizon *h, const struct tenure *t, int64_t oldest_ms,
+			   int64_t mono_ms)
+{
+	const struct be_topic *topic = topic_of(t);
+
+	take_index(h, t, oldest_ms, mono_ms);
+	h->candidate_ms = MIN(oldest_ms, mono_ms);
 	h->load_cnt = t->load_cnt;
 	buf_reset(&h->ends);
-	if (candidate_ms == INT64_MIN)
+	if (oldest_ms == INT64_MIN)
 		return;
-	for (uint32_t i = t->first; i < t->topic->part_cnt; i += t->stride)
-		buf_put_le64(&h->ends, (uint64_t)part_written(t->topic->parts[i]));
+	for (uint32_t i = t->first; i < topic->part_cnt; i += t->stride)
+		buf_put_le64(&h->ends, (uint64_t)part_written(topic->parts[i]));
 	if (buf_err(&h->ends))
 		buf_reset(&h->ends);
 }
@@ -125,7 +158,7 @@ static bool is_candidate_durable(const struct horizon *h, const struct tenure *t
 	for (uint32_t i = t->first; cur_left(&ends); i += t->stride) {
 		int64_t end = (int64_t)cur_get_le64(&ends);
 
-		is_durable &= !end || part_sync_copies(t->topic->parts[i], end);
+		is_durable &= !end || part_sync_copies(topic_of(t)->parts[i], end);
 	}
 	return is_durable;
 }
@@ -143,8 +176,9 @@ static void put_horizon(struct host *host, const struct kind_ops *ops, uint32_t 
 			return;
 		buf_put_le32(out, shard);
 		buf_put_le64(out, (uint64_t)(mono_ms - h->candidate_ms));
+		buf_put_le64(out, h->candidate_index);
 	}
-	take_candidate(h, t, MIN(ops->oldest_ms(host, shard), mono_ms));
+	take_candidate(h, t, ops->oldest_ms(host, shard), mono_ms);
 }
 
 static void report(struct horizons *all, struct host *host, enum horizon_kind kind, int64_t mono_ms)
@@ -178,8 +212,7 @@ static int64_t advance(struct horizons *all, struct host *host, enum horizon_kin
 	const struct horizon_shards *shards;
 	int64_t oldest_ms = INT64_MAX;
 
-	/* A cluster without the log has no commits. */
-	if (!host_topic_find(host, tenure_topic_name(kinds[kind].tenure(host, 0))))
+	if (!topic_of(kinds[kind].tenure(host, 0)))
 		return INT64_MAX;
 	shards = shards_of(all, host, kind);
 	if (!shards)
@@ -190,17 +223,46 @@ static int64_t advance(struct horizons *all, struct host *host, enum horizon_kin
 	return oldest_ms;
 }
 
+void horizons_hurry(struct horizons *all, struct host *host)
+{
+	all->is_hurried = true;
+	all->due_ms = MIN(all->due_ms, host->timers.now_ms + HURRIED_MS);
+}
+
+bool horizons_have_passed(struct horizons *all, struct host *host, uint64_t index)
+{
+	if (!has_coordinators(host))
+		return false;
+	for (unsigned kind = 0; kind < HORIZON_KIND_CNT; kind++) {
+		const struct horizon_shards *shards;
+
+		if (!topic_of(kinds[kind].tenure(host, 0)))
+			continue;
+		shards = shards_of(all, host, kind);
+		if (!shards)
+			return false;
+		for (uint32_t i = 0; i < shards->cnt; i++)
+			if (shards->v[i].reported_index < index)
+				return false;
+	}
+	return true;
+}
+
 void horizons_tick(struct horizons *all, struct host *host, int64_t mono_ms)
 {
 	int64_t oldest_ms = INT64_MAX;
 
-	if (!host->ready || !has_coordinators(host) || !timers_is_due(&host->timers, all->due_ms))
+	if (!host->ready || !has_coordinators(host) || (!host->cluster && !all->is_hurried) ||
+	    !timers_is_due(&host->timers, all->due_ms))
 		return;
+	all->is_hurried = false;
 	all->due_ms = mono_ms + REPORT_MS;
-	timers_wake_at(&host->timers, all->due_ms);
+	if (host->cluster)
+		timers_wake_at(&host->timers, all->due_ms);
 	/* An older coordinator never reports. */
 	if (metadata_version(host_metadata(host)) >= SINCE_FORWARDED_HORIZON)
 		for (unsigned kind = 0; kind < HORIZON_KIND_CNT; kind++)
 			oldest_ms = MIN(oldest_ms, advance(all, host, kind, mono_ms));
-	store_set_horizon(host->store, oldest_ms);
+	if (host->cluster)
+		store_set_horizon(host->store, oldest_ms);
 }

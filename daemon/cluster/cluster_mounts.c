@@ -44,6 +44,8 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 		if (cmd.kind == METADATA_AUDIT)
 			return cmd.audit.action == AUDIT_START ||
 			       cmd.audit.action == AUDIT_DELETE_RECORDS;
+		if (cmd.kind == METADATA_ERASE)
+			return cmd.erasure.action == ERASURE_BEGIN;
 		if (cmd.kind == METADATA_LINK)
 			return cmd.link.action != LINK_PIN && cmd.link.action < LINK_RELEASE;
 		return !metadata_cmd_creates_mirror(&cmd) && cmd.kind != METADATA_NOOP &&

@@ -28,6 +28,7 @@ struct fetch_piece {
 	int64_t offset;
 	/* Once it has been sent. A new leader may have replaced the records. */
 	int32_t leader_epoch;
+	uint32_t erasure_cnt; /* topic_erasure.change_cnt */
 	size_t len;
 	struct fetched got;
 	struct buf held; /* the batches, if the connection is lent */
@@ -87,7 +88,8 @@ size_t fetch_ahead_take(struct fetch *f, struct fetch_entry *e, size_t max, stru
 		if (piece->number != e->part->number || piece->pass == e->session->pass ||
 		    piece->topic != e->part->topic->serial || piece->offset != e->offset ||
 		    piece->len > max || piece->got.next > e->end ||
-		    piece->leader_epoch != part_leader_epoch(e->part))
+		    piece->leader_epoch != part_leader_epoch(e->part) ||
+		    piece->erasure_cnt != e->part->topic->erasure.change_cnt)
 			continue;
 		piece->pass = e->session->pass;
 		if (fetch_is_direct(f))
@@ -117,6 +119,7 @@ static bool put_piece(const struct fetch *f, struct fetch_piece *piece, size_t m
 		err = -EIO;
 	piece->len = out->len - start;
 	piece->leader_epoch = part_matched_epoch(p);
+	piece->erasure_cnt = t->erasure.change_cnt;
 	return !err && piece->got.cnt && !buf_err(out);
 }
 

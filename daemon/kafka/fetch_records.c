@@ -6,6 +6,7 @@
 #include "lib/base/assert.h"
 #include "lib/record/compressed.h"
 #include "replication/part_cursor.h"
+#include "replication/part_erase.h"
 
 #include <errno.h>
 
@@ -131,7 +132,8 @@ static struct word find_original(const struct rendering *x, const struct fetch *
 		return (struct word){ 0 };
 	if ((x->codec && codec != x->codec) ||
 	    (codec == WIRE_ZSTD && f->version < SOCKET_FETCH_ZSTD_SINCE) ||
-	    x->offset < part_view(p)->start || x->offset + wire_cnt(batch.text) > x->end)
+	    x->offset < MAX(part_view(p)->start, part_hidden_end(p)) ||
+	    x->offset + wire_cnt(batch.text) > x->end)
 		return (struct word){ 0 };
 	return batch;
 }

@@ -248,7 +248,8 @@ struct original_key intake_key(const struct be_partition *p, int64_t offset)
 {
 	return (struct original_key){ .topic = p->topic->serial,
 				      .offset = offset,
-				      .rewrite_cnt = part_rewrite_cnt(p),
+				      .rewrite_cnt =
+					      part_rewrite_cnt(p) + p->topic->erasure.change_cnt,
 				      .partition = p->number,
 				      .leader_epoch = part_leader_epoch(p) };
 }

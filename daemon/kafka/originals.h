@@ -20,8 +20,8 @@
 /* An entry expires after one or two of these periods. */
 #define ORIGINALS_AGE_MS 30000
 
-/* Stored records change only through an election or compaction. Both change the key, so an entry
- * never needs to be invalidated. */
+/* Stored records change only through an election, compaction or an erasure. Each changes the
+ * key, so an entry never needs to be invalidated. */
 struct original_key {
 	uint64_t topic; /* its serial */
 	int64_t offset, rewrite_cnt;

@@ -105,6 +105,28 @@ void tiering_on_trim(struct tiering *all, struct be_partition *p, int64_t offset
 	tier_schedule(all, tp, 0);
 }
 
+bool tiering_replace(struct tiering *all, struct be_partition *p, uint64_t index)
+{
+	struct tier_part *tp = part_of(all, p);
+
+	if (!tp || !p->log || p->must_resume || !tier_is_leader(p))
+		return false;
+	if (tp->replaced_index >= index ||
+	    (!tp->job && !tier_extent_has_manifest(&tier_remote(all, p)->extent)))
+		return true;
+	if (tp->replace_index < index)
+		tier_schedule(all, tp, 0);
+	tp->replace_index = MAX(tp->replace_index, index);
+	return false;
+}
+
+bool tiering_is_replacing(struct tiering *all, struct be_partition *p)
+{
+	const struct tier_part *tp = find_part(all, p, false);
+
+	return tp && tp->job && tp->job->kind == &job_replace;
+}
+
 void tiering_on_raised(struct tiering *all, const struct plog *log)
 {
 	struct be_topic *t = log ? host_stored_topic(all->host, log->topic_id) : NULL;
@@ -282,8 +304,11 @@ void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
 	struct be_topic *t;
 
 	host_wake(all->host);
-	/* A broker that has died may have left the objects of an unfinished upload. */
-	if (!res || res->kind == METADATA_JOIN || res->kind == METADATA_DOWN)
+	/* A broker that has died may have left the objects of an unfinished upload, and an erasure
+	 * waits for a sweep. */
+	if (!res || res->kind == METADATA_JOIN || res->kind == METADATA_DOWN ||
+	    (res->kind == METADATA_ERASE &&
+	     metadata_erasure_awaits_sweep(host_metadata(all->host), UINT64_MAX)))
 		collector_wake(all->collector);
 	if (!res || res->kind != METADATA_TIER || res->tier_action == TIER_SWEEP ||
 	    res->tier_action == TIER_FORGET || res->tier_action == TIER_SNAPSHOT)

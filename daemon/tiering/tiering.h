@@ -49,6 +49,11 @@ void tiering_on_raised(struct tiering *all, const struct plog *log);
 void tiering_on_risen(struct tiering *all, struct be_partition *p);
 /* This broker leads the partition, and is asked to delete the records before this offset. */
 void tiering_on_trim(struct tiering *all, struct be_partition *p, int64_t offset);
+/* For the erasure with this index, whose records no replica has any more: whether this broker, as
+ * the leader, has replaced the partition's objects since then. Poll it. */
+bool tiering_replace(struct tiering *all, struct be_partition *p, uint64_t index);
+/* Whether the partition's whole log is being uploaded. */
+bool tiering_is_replacing(struct tiering *all, struct be_partition *p);
 /* Handles a finished disk request whose owner is TIERING_OWNER. */
 void tiering_on_disk(struct disk_req *req);
 

@@ -10,7 +10,8 @@
  *   2. List this incarnation's objects. For each partition, load the names that its root refers to,
  *      and delete the other objects whose generation is older than the floor's.
  *   3. Do the same for each ancestor that was taken over, and delete its snapshots.
- *   4. Forget the deleted topics that have no objects left.
+ *   4. End the erasures that have waited for it, and forget the deleted topics that have no
+ *      objects left.
  *
  * An object that step 2 finds unreferenced stays so forever. No later snapshot and no reader needs
  * it, and a deposed controller that finishes its sweep does no harm. Each sweep lists everything.
@@ -231,6 +232,22 @@ static void forget_next(struct tier_collector *c)
 	}
 	memcpy(cmd.topic_id, v[c->gone_idx++].id, 16);
 	propose(c, &cmd, SWEEP_FORGETTING);
+}
+
+static void end_erasures(struct tier_collector *c)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_ERASE,
+				    .erasure = { .action = ERASURE_SWEPT,
+						 .index = c->generation } };
+	const struct root *roots = (const struct root *)(const void *)c->roots.data;
+
+	for (size_t i = 0; i < c->roots.len / sizeof(*roots); i++)
+		if (roots[i].reserved)
+			cmd.erasure.index = MIN(cmd.erasure.index, roots[i].reserved);
+	if (metadata_erasure_awaits_sweep(host_metadata(c->all->host), cmd.erasure.index))
+		propose(c, &cmd, SWEEP_FORGETTING);
+	else
+		forget_next(c);
 }
 
 /* ---- Requests ---- */
@@ -511,7 +528,7 @@ static void visit(struct tier_collector *c)
 	else if (c->has_failed)
 		end(c, true);
 	else
-		forget_next(c);
+		end_erasures(c);
 }
 
 static void announce(struct tier_collector *c)

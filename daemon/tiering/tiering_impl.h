@@ -68,7 +68,9 @@ struct tier_part {
 	bool has_reserved;  /* the reservation in the metadata is this broker's own */
 	int64_t expire_to;  /* the part of trim_to that retention asks for */
 	bool expires_by_size;
-	int64_t flush_to;   /* the records before this offset are uploaded without delay */
+	int64_t flush_to; /* the records before this offset are uploaded without delay */
+	/* The indexes of the last erasures for which a replacement is wanted, and is committed. */
+	uint64_t replace_index, replaced_index;
 	int64_t awaited_to; /* this broker's shutdown waits for the upload up to here */
 	struct {
 		struct list link; /* all->checks */

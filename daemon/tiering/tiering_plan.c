@@ -144,12 +144,19 @@ static int64_t next_check_ms(const struct tiering *all, const struct tier_part *
 
 /* ---- Uploads ---- */
 
+/* Whether the ranges may have erased records. The log of an indexed topic has all the others. */
+static bool must_erase(const struct tier_part *tp, const struct tier_extent *e)
+{
+	return tp->replace_index > tp->replaced_index && tier_is_leader(tp->part) &&
+	       tp->part->log->start_offset <= e->start && e->start < e->end;
+}
+
 static int64_t next_upload_ms(struct tier_part *tp, const struct metadata_remote *r)
 {
 	const struct be_partition *p = tp->part;
 	const struct tier_topic *tt = p->topic->tiering;
 
-	if (tp->repair.must_replace)
+	if (tp->repair.must_replace || must_erase(tp, &r->extent))
 		return 0;
 	if (!tt->uploads || !tp->pending_ms || !tier_is_leader(p))
 		return INT64_MAX;
@@ -174,7 +181,7 @@ static bool must_replace(const struct be_partition *p, const struct metadata_rem
 static void start_upload(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
 {
 	struct be_partition *p = tp->part;
-	bool replaces = tp->repair.must_replace || must_replace(p, r);
+	bool replaces = tp->repair.must_replace || must_erase(tp, &r->extent) || must_replace(p, r);
 	uint64_t bytes = replaces ? plog_bytes(p->log) : p->log->end_pos - r->extent.end_pos;
 
 	/* The job would occupy a slot while it waits for a sync that cannot complete. */
@@ -304,8 +311,10 @@ void tier_look(struct tiering *all, struct tier_part *tp)
 		tp->trim_to = MAX(tp->trim_to, p->log->start_offset);
 	tp->repair.must_replace &=
 		leads && p->log->start_offset <= r->extent.start && r->extent.start < r->extent.end;
-	if (!leads)
+	if (!leads) {
 		tp->trim_to = 0;
+		tp->replace_index = tp->replaced_index = 0;
+	}
 	if (tp->trim_to > r->extent.start && may_propose)
 		job_start(all, tp, &job_trim, 0);
 	else if (tier_yields(all, tp))

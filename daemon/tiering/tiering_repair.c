@@ -309,6 +309,8 @@ static void pass_corrupt_batch(struct tier_job *j)
  * a range can have a value whose tombstone the newer ranges lack, so the two must not be mixed. */
 static bool was_rewritten(const struct repair *x)
 {
+	if (x->u.in.job.part->topic->erasure.has_begun && x->u.extent.rewrite_cnt)
+		return true;
 	return x->u.in.job.part->topic->tiering->is_compacted && x->u.extent.rewrite_cnt > 1;
 }
 

@@ -3,7 +3,7 @@
  *
  *   upload   adds one range, and drops the ranges that retention removes
  *   prune    only drops ranges
- *   replace  uploads a whole compacted log, in place of all ranges
+ *   replace  uploads a whole log after compaction or an erasure, in place of all ranges
  *
  *   sync -> reserve -> GET root -> GET senders -> drop -> build -> PUT range -> PUT root -> commit
  *                                                           ^----------' (replace)
@@ -61,6 +61,8 @@ static void on_committed(struct tier_job *j)
 		tp->repair.must_replace = false;
 		buf_fini(&tp->repair.losses);
 	}
+	if (j->kind == &job_replace)
+		tp->replaced_index = u->replace_index;
 	tp->must_reserve = tp->must_prune = false;
 	if (j->kind != &job_prune && u->update.extent.end >= u->target) {
 		tp->pending_ms = u->began_ms;
@@ -377,6 +379,7 @@ static void begin(struct tier_job *j)
 	u->began_ms = host_round_ms(j->all->host);
 	u->target = tier_committed_end(p);
 	u->rewrite_cnt = p->log->rewrite_cnt;
+	u->replace_index = j->tp->replace_index;
 	u->extent = j->remote.extent;
 	u->oldest = j->remote.oldest;
 	u->bytes_left = u->extent.bytes;

@@ -12,6 +12,7 @@ struct upload {
 	int64_t began_ms;
 	unsigned poll_cnt;
 	uint32_t rewrite_cnt;	   /* of the local log, at the start */
+	uint64_t replace_index;	   /* of the partition, at the start */
 	struct tier_extent extent; /* the current one, with the start that this job commits */
 	struct tier_oldest oldest;
 	int64_t walked;

@@ -29,13 +29,14 @@ static struct be_topic *internal_topic(struct host *host, const char *name)
 	return t && t->internal ? t : NULL;
 }
 
-/* The partitions that can have records of producers. Returns NULL past the end. */
-static struct be_partition *producer_log_at(struct host *host, uint32_t idx)
+/* The partitions of the first topic_cnt of these topics. Returns NULL past the end. */
+static struct be_partition *log_at(struct host *host, unsigned topic_cnt, uint32_t idx)
 {
-	const char *names[] = { PRODUCERS_TOPIC,
-				metadata_role_topic(host_metadata(host), ROLE_PRODUCER_SHARDS) };
+	const struct metadata *md = host_metadata(host);
+	const char *names[] = { PRODUCERS_TOPIC, metadata_role_topic(md, ROLE_PRODUCER_SHARDS),
+				OFFSETS_TOPIC, metadata_role_topic(md, ROLE_TRANSACTION_DATA) };
 
-	for (unsigned i = 0; i < ARRAY_CNT(names); i++) {
+	for (unsigned i = 0; i < ARRAY_CNT(names) && i < topic_cnt; i++) {
 		const struct be_topic *t = internal_topic(host, names[i]);
 
 		if (t && idx < t->part_cnt)
@@ -43,6 +44,16 @@ static struct be_partition *producer_log_at(struct host *host, uint32_t idx)
 		idx -= t ? t->part_cnt : 0;
 	}
 	return NULL;
+}
+
+static struct be_partition *producer_log_at(struct host *host, uint32_t idx)
+{
+	return log_at(host, 2, idx);
+}
+
+struct be_partition *erasure_log_at(struct host *host, uint32_t idx)
+{
+	return log_at(host, UINT32_MAX, idx);
 }
 
 /* A producer of a purged topic has no tombstone if its coordinator was down, or in the log from
@@ -109,20 +120,13 @@ static bool remove_orphans(struct erasure *e)
 	return true;
 }
 
-static void erase_logs(struct host *host)
+void erasure_begin_logs(struct host *host)
 {
-	const struct metadata *md = host_metadata(host);
-	const char *names[] = { OFFSETS_TOPIC, PRODUCERS_TOPIC,
-				metadata_role_topic(md, ROLE_PRODUCER_SHARDS),
-				metadata_role_topic(md, ROLE_TRANSACTION_DATA) };
+	const struct be_partition *p;
 
-	for (unsigned i = 0; i < ARRAY_CNT(names); i++) {
-		const struct be_topic *t = internal_topic(host, names[i]);
-
-		for (uint32_t k = 0; t && k < t->part_cnt; k++)
-			if (t->parts[k]->log)
-				store_erase_log(host->store, t->parts[k]->log);
-	}
+	for (uint32_t i = 0; (p = erasure_log_at(host, i)); i++)
+		if (p->log)
+			store_erase_log(host->store, p->log);
 }
 
 static void on_step(struct timer *timer)
@@ -140,7 +144,7 @@ static void on_step(struct timer *timer)
 	/* The first pass leaves few records to search, and leaves them in the page cache. */
 	is_done = !e->pass || remove_orphans(e);
 	if (is_done)
-		erase_logs(host);
+		erasure_begin_logs(host);
 	part_may_block(host->parts, was);
 	if (!is_done) {
 		timer_arm(&host->timers, timer, now_ms + 1);

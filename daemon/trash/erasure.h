@@ -18,4 +18,9 @@ void erasure_fini(struct erasure *e);
 /* Unless it is urgent, an erasure waits so that it covers many deletions. */
 void erasure_request(struct erasure *e, bool is_urgent);
 
+/* The partitions of the internal topics that can have copies of records. NULL past the end. */
+struct be_partition *erasure_log_at(struct host *host, uint32_t idx);
+/* Calls store_erase_log() for their local logs. */
+void erasure_begin_logs(struct host *host);
+
 #endif

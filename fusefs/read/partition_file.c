@@ -15,7 +15,7 @@ static int check_rest(struct be_partition *p, uint64_t pos)
 
 	if (pos < v.start_pos)
 		return -ERANGE;
-	while (!err && p->topic->wants_keys && pos < v.end_pos) {
+	while (!err && topic_may_have_gaps(p->topic) && pos < v.end_pos) {
 		err = part_bytes(p, pos, (size_t)MIN(v.end_pos - pos, (uint64_t)MIB), &bytes,
 				 &next);
 		pos += err ? 0 : bytes.len;
@@ -30,8 +30,11 @@ static int check_uncompacted(struct be_partition *p)
 	int64_t first, cnt;
 	int err;
 
-	if (!p->topic->wants_keys || v.start == v.end)
+	if (!topic_may_have_gaps(p->topic) || v.start == v.end)
 		return 0;
+	/* That call would count the records that an erasure hides. */
+	if (p->erasures)
+		return -ERANGE;
 	err = part_back_offsets(p, v.end, v.end - v.start, &first, &cnt);
 	return err ?: cnt < v.end - v.start ? -ERANGE : 0;
 }

@@ -32,7 +32,8 @@ static uint64_t sum_partitions(struct be_topic *t)
 
 bool path_size_stops_seek_data(struct fs_req *req, const struct handle *h, off_t off)
 {
-	if (off || h->can_write || !is_all_lines(h->kind, &h->view) || !h->topic->wants_keys)
+	if (off || h->can_write || !is_all_lines(h->kind, &h->view) ||
+	    !topic_may_have_gaps(h->topic))
 		return false;
 	fs_refuse_handle(req, -EINVAL, h,
 			 "this file has no holes, and is shorter than stat() by path shows: use "

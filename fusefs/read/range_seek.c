@@ -36,7 +36,7 @@ bool range_seek_is_possible(const struct range_walk *w, const int64_t *first)
 		    v->max_ts_ms == INT64_MAX)
 			return false;
 	}
-	return !w->h->topic->wants_keys;
+	return !topic_may_have_gaps(w->h->topic);
 }
 
 /* Starts with the cuts before the first record and after the last one. */

@@ -86,7 +86,7 @@ static int begin(struct fs *fs, struct handle *h)
 	err = range_walk_init(w);
 	if (err)
 		return err;
-	r->may_have_gaps = w->is_timed || h->topic->wants_keys || h->key;
+	r->may_have_gaps = w->is_timed || topic_may_have_gaps(h->topic) || h->key;
 	buf_reset(&r->text);
 	r->measured = 0;
 	r->span_bytes = 0;
@@ -136,7 +136,7 @@ static int make_key(struct fs *fs, struct handle *h)
 		return err;
 	r->is_cacheable = true;
 	/* Another broker does not report when it compacts a log. */
-	for (uint32_t i = 0; h->topic->wants_keys && i < w->cnt; i++)
+	for (uint32_t i = 0; topic_may_have_gaps(h->topic) && i < w->cnt; i++)
 		r->is_cacheable &= part_rewrite_cnt(range_part(h, i)) >= 0;
 	/* The bytes that the sequential reader has returned must be the start of those sized. */
 	if (h->frontier && !r->s.has_size &&
@@ -314,8 +314,8 @@ static void keep_piece(struct handle *h)
 	struct range *r = h->range;
 	const struct buf *piece = &r->walk.piece;
 
-	if ((h->topic->wants_keys || h->key) && !h->renderer && r->walk.at->pos < CACHE_MIN_BYTES &&
-	    r->walk.at->pos == r->text.len + piece->len)
+	if ((topic_may_have_gaps(h->topic) || h->key) && !h->renderer &&
+	    r->walk.at->pos < CACHE_MIN_BYTES && r->walk.at->pos == r->text.len + piece->len)
 		buf_put(&r->text, piece->data, piece->len);
 }
 

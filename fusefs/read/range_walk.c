@@ -60,7 +60,7 @@ static bool is_inside(const struct range_walk *w, const struct record *rec)
  * Otherwise it is a skip, which does not change the size. */
 static bool may_be_compacted(const struct be_partition *part, const struct batch *b)
 {
-	return part->topic->wants_keys ||
+	return topic_may_have_gaps(part->topic) ||
 	       (part_rewrite_cnt(part) > 0 && b && !(b->head.attr & BATCH_MIRRORED));
 }
 

@@ -289,7 +289,7 @@ static void take_range_state(const struct handle *h, struct cursor *c)
 	s->hash = cur_get_le64(c);
 	s->records = cur_get_le64(c);
 	/* Each replica compacts by itself, so an equal count would not mean equal records. */
-	if (h->topic->wants_keys)
+	if (topic_may_have_gaps(h->topic))
 		s->records = 0;
 	s->schemas = cur_get_le64(c);
 	s->base_pos = get_pos(c);

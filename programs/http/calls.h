@@ -18,6 +18,7 @@ bool call_consume(struct request *q, struct answer *a);
 bool call_key_value(struct request *q, struct answer *a);
 bool call_key_put(struct request *q, struct answer *a);
 bool call_key_delete(struct request *q, struct answer *a);
+bool call_key_erase(struct request *q, struct answer *a);
 bool call_key_consume(struct request *q, struct answer *a);
 bool call_key_publish(struct request *q, struct answer *a);
 

@@ -4,6 +4,7 @@
  */
 #include "programs/http/key.h"
 
+#include "lib/base/name.h"
 #include "lib/record/json_text.h"
 #include "lib/record/key_path.h"
 #include "programs/http/calls.h"
@@ -140,6 +141,25 @@ static bool delete_value(struct request *q, struct answer *a)
 	return explain_absence(q);
 }
 
+static bool erase(struct request *q, struct answer *a)
+{
+	struct buf line = {};
+	bool good;
+
+	/* The name becomes a word of a command. */
+	if (topic_name_check(q->name))
+		return refuse_http(&q->refusal, 400, "invalid topic name");
+	buf_printf(&line, "erase %s %%", q->name);
+	for (size_t i = 0; i < q->key->bytes.len; i++)
+		buf_printf(&line, "%%%02X", q->key->bytes.data[i]);
+	buf_put_u8(&line, '\n');
+	good = buf_err(&line) ? refuse(&q->refusal, ENOMEM, "not enough memory for the key")
+			      : mount_write(&q->http->mount, &line, &q->refusal, "cluster/control");
+	buf_fini(&line);
+	a->status = 204;
+	return good;
+}
+
 /* Unconditional writes of different keys are combined, in a file that needs no index. */
 static bool publish(struct request *q, struct answer *a)
 {
@@ -159,6 +179,11 @@ bool call_key_put(struct request *q, struct answer *a)
 bool call_key_delete(struct request *q, struct answer *a)
 {
 	return call_with_key(q, a, delete_value);
+}
+
+bool call_key_erase(struct request *q, struct answer *a)
+{
+	return call_with_key(q, a, erase);
 }
 
 bool call_key_consume(struct request *q, struct answer *a)

@@ -19,6 +19,7 @@ static const struct route routes[] = {
 	{ "GET", API "topics/*/keys/*/value", "decode", false, call_key_value },
 	{ "PUT", API "topics/*/keys/*/value", "", false, call_key_put },
 	{ "DELETE", API "topics/*/keys/*/value", "", false, call_key_delete },
+	{ "DELETE", API "topics/*/keys/*/messages", "", false, call_key_erase },
 	{ "POST", API "topics/*/keys/*/messages", "encode expected_offset sync", false,
 	  call_key_publish },
 	{ "GET", API "topics/*/keys/*/messages",

@@ -363,6 +363,17 @@ static void put_tier(struct buf *b, const struct metadata_cmd *c)
 	put_i64(b, "end", c->tier.next.extent.end);
 }
 
+static void put_erasure(struct buf *b, const struct metadata_cmd *c)
+{
+	static const char *const actions[] = { "begin", "report", "replaced", "swept" };
+
+	put_str(b, "action", actions[c->erasure.action]);
+	put_id(b, "topic_id", c->topic_id);
+	put_i64(b, "partition", c->partition);
+	put_i64(b, "node", c->node);
+	put_i64(b, "end", c->erasure.action ? (int64_t)c->erasure.index : c->erasure.key.end);
+}
+
 static void put_create(struct buf *b, const struct metadata_cmd *c)
 {
 	put_str(b, "name", c->name);
@@ -395,6 +406,19 @@ static void put_trash(struct buf *b, const struct metadata_cmd *c)
 		put_str(b, "name", c->name);
 }
 
+static void put_version(struct buf *b, const struct metadata_cmd *c)
+{
+	put_i64(b, "node", c->upgrade.node);
+	put_i64(b, "version", c->upgrade.version);
+}
+
+static void put_group_create(struct buf *b, const struct metadata_cmd *c)
+{
+	put_str(b, "name", c->name);
+	put_id(b, "group_id", c->group_id);
+	put_perms(b, c, METADATA_UID | METADATA_GID | METADATA_MODE);
+}
+
 static void put_payload(struct buf *b, const struct metadata_cmd *c)
 {
 	switch (c->kind) {
@@ -402,8 +426,7 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 	case METADATA_NEW_GATEWAYS:
 		break;
 	case METADATA_VERSION:
-		put_i64(b, "node", c->upgrade.node);
-		put_i64(b, "version", c->upgrade.version);
+		put_version(b, c);
 		break;
 	case METADATA_BROKER:
 	case METADATA_JOIN:
@@ -414,6 +437,9 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		break;
 	case METADATA_TIER:
 		put_tier(b, c);
+		break;
+	case METADATA_ERASE:
+		put_erasure(b, c);
 		break;
 	case METADATA_AUDIT:
 		dump_audit(b, c);
@@ -439,9 +465,7 @@ static void put_payload(struct buf *b, const struct metadata_cmd *c)
 		put_create(b, c);
 		break;
 	case METADATA_GROUP_CREATE:
-		put_str(b, "name", c->name);
-		put_id(b, "group_id", c->group_id);
-		put_perms(b, c, METADATA_UID | METADATA_GID | METADATA_MODE);
+		put_group_create(b, c);
 		break;
 	case METADATA_GROUP_DELETE ... METADATA_GROUP_PERMS:
 		put_id(b, "group_id", c->group_id);

@@ -36,6 +36,11 @@ void metadata_free_topic(struct metadata_topic *t)
 	free(t->trash.frozen);
 	free(t->partitions);
 	free(t->remote);
+	if (t->erasures) {
+		free(t->erasures->v);
+		free(t->erasures->reports);
+	}
+	free(t->erasures);
 	metadata_free_mirror(t->mirror);
 	free(t);
 }
@@ -286,6 +291,7 @@ static void put_changes(struct metadata_topic *t, const struct metadata_cmd *cmd
 
 static void remove_topic(struct metadata *md, struct metadata_topic *t)
 {
+	md->erasure_cnt -= t->erasures ? t->erasures->cnt : 0;
 	metadata_tier_on_delete(md, t);
 	metadata_unlink_topic(md, t);
 	metadata_free_topic(t);
@@ -491,6 +497,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		metadata_move_balance(md, cmd, ret);
 	else if (cmd->kind == METADATA_TIER)
 		metadata_move_tier(md, cmd, ret);
+	else if (cmd->kind == METADATA_ERASE)
+		metadata_move_erasure(md, cmd);
 	else if (cmd->kind == METADATA_LINK)
 		metadata_move_link(md, cmd, ret);
 	else if (cmd->kind == METADATA_ACCESS)
@@ -507,6 +515,8 @@ static void move(struct metadata *md, const struct metadata_cmd *cmd, struct met
 		move_group(md, cmd, ret);
 	else
 		move_topic(md, cmd, ret);
+	if (cmd->kind == METADATA_REMOVE)
+		metadata_settle_erasures(md, 0);
 	ret->is_requested_purge =
 		(cmd->kind == METADATA_PURGE || cmd->kind == METADATA_GROUP_PURGE) && !*cmd->name;
 	if (cmd->kind == METADATA_OVERRIDES || did_sync != metadata_syncs_by_default(md) ||

@@ -104,7 +104,8 @@ struct metadata_topic {
 	struct metadata_partition *partitions;	 /* partition_cnt; NULL: this is no cluster */
 	/* One for each partition. NULL until tiered storage is first enabled for the topic. */
 	struct metadata_remote *remote;
-	struct metadata_mirror *mirror; /* NULL unless it is or was a mirror */
+	struct metadata_mirror *mirror;	    /* NULL unless it is or was a mirror */
+	struct metadata_erasures *erasures; /* NULL until a key is first erased */
 	struct trash_state trash;
 	struct catalog_entry entry, home_entry; /* private */
 };

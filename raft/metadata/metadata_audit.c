@@ -54,6 +54,8 @@ static bool is_user_change(const struct metadata *md, const struct metadata_cmd 
 	case METADATA_LINK:
 		return cmd->link.action <= LINK_SET_STATE || cmd->link.action == LINK_BEGIN ||
 		       cmd->link.action == LINK_DEMOTE;
+	case METADATA_ERASE:
+		return cmd->erasure.action == ERASURE_BEGIN;
 	case METADATA_ASSIGN:
 		return cmd->assign_cnt;
 	case METADATA_BALANCE:

@@ -196,6 +196,17 @@ static bool is_unclean(const struct writer *w)
 	return w->cmd->kind == METADATA_ELECT && t && !t->partitions[w->cmd->partition].leader;
 }
 
+static void put_schema_version(struct writer *w)
+{
+	const struct metadata_cmd *cmd = w->cmd;
+
+	for (uint32_t i = 0; cmd->kind == METADATA_SCHEMA_PURGE && i < w->md->deleted_cnt; i++)
+		if (w->md->deleted[i].serial == cmd->deleted_serial)
+			put_number(w, "version", w->md->deleted[i].schema->version);
+	if (cmd->kind != METADATA_SCHEMA_PURGE && cmd->schema_version)
+		put_number(w, "version", cmd->schema_version);
+}
+
 static void put_details(struct writer *w)
 {
 	const struct metadata_cmd *cmd = w->cmd;
@@ -250,14 +261,12 @@ static void put_details(struct writer *w)
 			put_bytes(w, cmd->link.action == LINK_CONFIGURE ? "settings" : "command",
 				  cmd->link.text.text, cmd->link.text.len);
 		break;
-	case METADATA_SCHEMA_PURGE:
-		for (uint32_t i = 0; i < w->md->deleted_cnt; i++)
-			if (w->md->deleted[i].serial == cmd->deleted_serial)
-				put_number(w, "version", w->md->deleted[i].schema->version);
+	case METADATA_ERASE:
+		put_number(w, "partition", cmd->partition);
+		put_number(w, "tombstone", cmd->erasure.key.end);
 		break;
 	default:
-		if (cmd->schema_version)
-			put_number(w, "version", cmd->schema_version);
+		put_schema_version(w);
 		break;
 	}
 }
@@ -299,6 +308,7 @@ static const char *action_of(const struct metadata_cmd *cmd)
 		[METADATA_TRASH] = "topic.delete",
 		[METADATA_RESTORE] = "topic.restore",
 		[METADATA_PURGE] = "topic.purge",
+		[METADATA_ERASE] = "topic.erase",
 		[METADATA_GROUP_TRASH] = "group.delete",
 		[METADATA_GROUP_RESTORE] = "group.restore",
 		[METADATA_GROUP_PURGE] = "group.purge",

@@ -147,6 +147,9 @@ static int check_key_index(const struct metadata_topic *t, const struct metadata
 		if (c->setting == TOPIC_KEY_TTL_MS)
 			has_ttl = !c->reset && c->num > 0;
 	}
+	if (!is_indexed && t && t->erasures && t->erasures->cnt)
+		return sentence_refuse(
+			ret_message, "key.index is needed until the pending erasures are complete");
 	if (has_ttl && !is_indexed)
 		return sentence_refuse(ret_message, "key.ttl.ms needs key.index=true");
 	if (is_indexed && has_hot_keys)
@@ -400,6 +403,8 @@ int metadata_check(const struct metadata *md, const struct metadata_cmd *cmd,
 		return check_version(md, &cmd->upgrade, ret_sentence);
 	if (cmd->kind == METADATA_LINK)
 		return metadata_check_link(md, cmd, ret_sentence);
+	if (cmd->kind == METADATA_ERASE)
+		return metadata_check_erasure(md, cmd, ret_sentence);
 	if (cmd->kind == METADATA_TIER)
 		return metadata_check_tier(md, cmd, ret_sentence);
 	if (!md->is_cluster && cmd->kind >= METADATA_DOWN && cmd->kind != METADATA_MEMBERS)

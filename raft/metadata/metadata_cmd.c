@@ -266,10 +266,11 @@ static void put_overrides(struct buf *out, const struct metadata_cmd *cmd)
 
 static void put_create(struct buf *out, const struct metadata_cmd *cmd)
 {
-	buf_put_le32(out, cmd->partition_cnt);
+	if (cmd->kind != METADATA_GROUP_CREATE)
+		buf_put_le32(out, cmd->partition_cnt);
 	put_owner(out, cmd);
 	buf_put_word8(out, word_of(cmd->name));
-	if (cmd->kind != METADATA_CREATE)
+	if (has_settings(cmd->kind))
 		put_changes(out, &topic_rules, cmd->changes, cmd->change_cnt);
 }
 
@@ -293,11 +294,8 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 		break;
 	case METADATA_CREATE:
 	case METADATA_CREATE_INTERNAL ... METADATA_CREATE_SET:
-		put_create(out, cmd);
-		break;
 	case METADATA_GROUP_CREATE:
-		put_owner(out, cmd);
-		buf_put_word8(out, word_of(cmd->name));
+		put_create(out, cmd);
 		break;
 	case METADATA_CONFIG:
 		put_changes(out, &topic_rules, cmd->changes, cmd->change_cnt);
@@ -329,9 +327,11 @@ static void put_payload(struct buf *out, const struct metadata_cmd *cmd)
 	case METADATA_TIER:
 		tier_change_encode(cmd, out);
 		break;
+	case METADATA_ERASE:
+		erasure_change_encode(cmd, out);
+		break;
 	case METADATA_ACCESS:
-		buf_put_le32(out, cmd->access_len);
-		buf_put(out, cmd->access, cmd->access_len);
+		buf_put_word32(out, (struct word){ (const char *)cmd->access, cmd->access_len });
 		break;
 	case METADATA_AUDIT:
 		audit_change_encode(&cmd->audit, out);
@@ -533,10 +533,12 @@ static int get_leader(struct cursor *c, struct metadata_cmd *cmd)
 
 static int get_create(struct cursor *c, struct metadata_cmd *cmd)
 {
-	cmd->partition_cnt = cur_get_le32(c);
+	const bool is_group = cmd->kind == METADATA_GROUP_CREATE;
+
+	cmd->partition_cnt = is_group ? 0 : cur_get_le32(c);
 	get_owner(c, cmd);
-	metadata_get_str(c, TOPIC_NAME_MAX, cmd->name);
-	return cmd->kind != METADATA_CREATE
+	metadata_get_str(c, is_group ? GROUP_NAME_MAX : TOPIC_NAME_MAX, cmd->name);
+	return has_settings(cmd->kind)
 		       ? get_changes(c, &topic_rules, cmd->changes, &cmd->change_cnt)
 		       : 0;
 }
@@ -561,11 +563,8 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return get_broker(c, cmd);
 	case METADATA_CREATE:
 	case METADATA_CREATE_INTERNAL ... METADATA_CREATE_SET:
-		return get_create(c, cmd);
 	case METADATA_GROUP_CREATE:
-		get_owner(c, cmd);
-		metadata_get_str(c, GROUP_NAME_MAX, cmd->name);
-		return 0;
+		return get_create(c, cmd);
 	case METADATA_CONFIG:
 		return get_changes(c, &topic_rules, cmd->changes, &cmd->change_cnt);
 	case METADATA_GROUP_CONFIG:
@@ -604,6 +603,8 @@ static int get_payload(struct cursor *c, struct metadata_cmd *cmd)
 		return get_balance(c, cmd);
 	case METADATA_TIER:
 		return tier_change_decode(c, cmd);
+	case METADATA_ERASE:
+		return erasure_change_decode(c, cmd);
 	case METADATA_ACCESS:
 		return get_access(c, cmd);
 	case METADATA_AUDIT:

@@ -60,6 +60,7 @@
  *   VERSION   a struct node_version
  *   TRASH to GROUP_PURGE  16 topic or group id, u64 life, str8 the name to restore under or ""
  *   STATIC_SETTINGS u32 node, values as in broker_overrides.h
+ *   ERASE     16 topic id or zeros, then a struct erasure_change
  *
  * A reference is str8 name, str8 subject, u32 version, u32 id.
  *
@@ -95,6 +96,7 @@
 #include "raft/metadata/broker_overrides.h"
 #include "raft/metadata/group_config.h"
 #include "raft/metadata/links/metadata_link.h"
+#include "raft/metadata/metadata_erasure.h"
 #include "raft/metadata/metadata_tier.h"
 #include "raft/metadata/topic_config.h"
 #include "raft/metadata/upgrade.h"
@@ -169,7 +171,8 @@ enum metadata_kind {
 	METADATA_GROUP_RESTORE,
 	METADATA_GROUP_PURGE,
 	METADATA_STATIC_SETTINGS, /* a broker reports its static values of the shared settings */
-	METADATA_KIND_LAST = METADATA_STATIC_SETTINGS,
+	METADATA_ERASE,		  /* metadata_erasure.h */
+	METADATA_KIND_LAST = METADATA_ERASE,
 };
 
 enum balance_action {
@@ -303,8 +306,9 @@ struct metadata_cmd {
 	uint64_t run;	   /* MOVE and FINISH fail with -ESTALE unless this is the current run */
 	uint32_t left_cnt; /* MOVE: the planned moves that remain after these */
 
-	struct tier_change tier; /* TIER, with topic_id and partition */
-	struct link_change link; /* LINK, with name, uid and gid; CREATE_SET of a mirror */
+	struct tier_change tier;       /* TIER, with topic_id and partition */
+	struct erasure_change erasure; /* ERASE */
+	struct link_change link;       /* LINK, with name, uid and gid; CREATE_SET of a mirror */
 
 	const uint8_t *access; /* ACCESS: the sections; borrowed */
 	uint32_t access_len;

@@ -55,6 +55,7 @@ const char *metadata_kind_name(enum metadata_kind kind)
 		[METADATA_GROUP_RESTORE] = "group-restore",
 		[METADATA_GROUP_PURGE] = "group-purge",
 		[METADATA_STATIC_SETTINGS] = "static-settings",
+		[METADATA_ERASE] = "erase",
 	};
 
 	static_assert(ARRAY_CNT(names) == METADATA_KIND_LAST + 1, "each kind has a name");

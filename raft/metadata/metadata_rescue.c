@@ -67,6 +67,9 @@ void metadata_adopt_remote(struct metadata *md, const struct metadata *newer)
 
 		if (!t || !from->remote)
 			continue;
+		/* The newer objects may have gaps. */
+		if (from->erasures && !t->erasures)
+			t->erasures = metadata_alloc(1, sizeof(*t->erasures));
 		if (!t->remote)
 			t->remote = metadata_alloc(t->partition_cnt, sizeof(*t->remote));
 		for (uint32_t k = 0; k < MIN(t->partition_cnt, from->partition_cnt); k++) {
@@ -91,6 +94,7 @@ void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t
 			t->remote[k].reserved = 0;
 			t->remote[k].borrowed_end = t->remote[k].extent.end;
 		}
+		metadata_restart_erasures(t);
 		free(t->partitions);
 		t->partitions = NULL;
 	}

@@ -74,6 +74,9 @@
  *   of version 16, which is written once a broker has reported its static settings: all of version
  *   15, and before the frozen rules the static settings of each broker, as in broker_overrides.h
  *
+ *   of version 17, which is written once a topic has erased a key: all of version 16, then the
+ *   erasures, as docs/internals/disk-format.md describes
+ *
  * Version 2 is the payload alone. Version 1 had no groups, and ended with the forwarders. Every
  * version is still read.
  *
@@ -100,6 +103,7 @@
 #define SNAPSHOT_VERSION_FINALIZED 14
 #define SNAPSHOT_VERSION_SURVIVORS 15
 #define SNAPSHOT_VERSION_STATIC_SETTINGS 16
+#define SNAPSHOT_VERSION_ERASURES 17
 #define FLAG_ACCESS 1U
 #define FLAG_NEW_GATEWAYS 2U
 #define FLAG_PRODUCER 4U
@@ -228,6 +232,8 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 /* Release 0.4.0 rejects a snapshot that an older version could have expressed. */
 static uint32_t version_of(const struct metadata *md)
 {
+	if (metadata_has_erased(md))
+		return SNAPSHOT_VERSION_ERASURES;
 	for (uint32_t i = 0; i < md->broker_cnt; i++)
 		if (md->brokers[i].static_settings.set)
 			return SNAPSHOT_VERSION_STATIC_SETTINGS;
@@ -313,6 +319,8 @@ void metadata_encode(const struct metadata *md, struct buf *out)
 	put_tail(out, version, md);
 	if (version >= SNAPSHOT_VERSION_SURVIVORS)
 		metadata_put_frozen(md, out);
+	if (version >= SNAPSHOT_VERSION_ERASURES)
+		metadata_put_erasures(out, md);
 	if (out->err)
 		return;
 	buf_set_le64(out, start + 8, out->len - start - SNAPSHOT_HEAD_LEN);
@@ -531,7 +539,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_STATIC_SETTINGS)
+	if (version > SNAPSHOT_VERSION_ERASURES)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||
@@ -572,6 +580,8 @@ static int decode(const void *data, size_t len, struct metadata **ret)
 		err = get_tail(&c, version, md);
 	if (!err && version >= SNAPSHOT_VERSION_SURVIVORS)
 		metadata_get_frozen(&c, md);
+	if (!err && version >= SNAPSHOT_VERSION_ERASURES)
+		err = metadata_get_erasures(&c, md);
 	metadata_count_registry(md);
 	if (!err && (c.err || cur_left(&c) || !have_disks(md) ||
 		     (version >= SNAPSHOT_VERSION_FINALIZED && version != version_of(md))))

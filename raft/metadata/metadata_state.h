@@ -52,6 +52,7 @@ struct metadata {
 	struct audit_state audit;
 	struct metadata_link *links[LINK_CNT_MAX]; /* owned; in the order of names */
 	uint32_t link_cnt;
+	uint32_t erasure_cnt; /* pending, in all topics */
 	struct upgrade_state upgrade;
 	bool has_new_gateways;
 	bool defaults_to_batches;  /* metadata_default_storage() */
@@ -98,6 +99,19 @@ static inline struct metadata_link *metadata_link_of(const struct metadata *md, 
 /* metadata_quota.c: whether the owner's quota allows restoring the topic. */
 MUST_CHECK int metadata_check_partitions(const struct metadata *md, const struct metadata_topic *t,
 					 char ret_message[SENTENCE_MAX]);
+
+/* metadata_erasure.c */
+MUST_CHECK int metadata_check_erasure(const struct metadata *md, const struct metadata_cmd *cmd,
+				      char ret_message[SENTENCE_MAX]);
+void metadata_move_erasure(struct metadata *md, const struct metadata_cmd *cmd);
+/* Ends the erasures that are complete. The generation is that of ERASURE_SWEPT, or 0. */
+void metadata_settle_erasures(struct metadata *md, uint64_t swept_generation);
+/* Forgets the progress of the topic's erasures. */
+void metadata_restart_erasures(struct metadata_topic *t);
+/* Whether any topic has had an erasure. */
+bool metadata_has_erased(const struct metadata *md);
+void metadata_put_erasures(struct buf *out, const struct metadata *md);
+MUST_CHECK int metadata_get_erasures(struct cursor *c, struct metadata *md);
 
 /* metadata_trash.c */
 MUST_CHECK int metadata_check_trash(const struct metadata *md, const struct metadata_cmd *cmd,

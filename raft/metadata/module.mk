@@ -7,15 +7,16 @@ raft/metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metad
 	metadata_kind.c metadata_overrides.c metadata_placement.c metadata_quota.c \
 	metadata_registry.c metadata_replica.c metadata_rescue.c metadata_roles.c \
 	metadata_snapshot.c metadata_snapshot_named.c metadata_subject.c metadata_tier.c \
-	metadata_trash.c metadata_view.c setting.c topic_config.c upgrade.c
+	metadata_trash.c metadata_view.c setting.c topic_config.c upgrade.c metadata_erasure.c
 raft/metadata_USES := raft/core store/tier/extent.h lib/record/json_text.h raft/metadata/access \
-	raft/metadata/audit lib/quota raft/metadata/versions/table.h raft/metadata/links
+	raft/metadata/audit lib/quota raft/metadata/versions/table.h raft/metadata/links \
+	lib/record/erased.h
 raft/metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_metadata_audit.c \
 	test_metadata_cluster.c test_metadata_group.c test_metadata_jobs.c test_metadata_old.c \
 	test_metadata_overrides.c test_metadata_quota.c test_metadata_registry.c \
 	test_metadata_replica.c test_metadata_rescue.c test_metadata_roles.c \
 	test_metadata_subject.c test_metadata_tier.c test_metadata_trash.c test_placement.c \
-	test_setting.c test_topic_config.c
+	test_setting.c test_topic_config.c test_metadata_erasure.c
 raft/metadata_CHECKS := topic_config cluster_relay known survivor_rules tiered
 
 # Its links and mirrors.

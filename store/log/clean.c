@@ -188,8 +188,8 @@ bool clean_drops_tombstones(uint32_t generation, int64_t created_ms, int64_t now
 	return generation && has_passed(created_ms, now_ms, MAX(delete_retention_ms, 0));
 }
 
-static bool stays(const struct clean_rule *rule, int64_t offset, const void *key, uint32_t key_len,
-		  bool is_tombstone)
+static bool stays(const struct clean_rule *rule, const struct batch_head *h, int64_t offset,
+		  const void *key, uint32_t key_len, bool is_tombstone)
 {
 	int64_t newest;
 
@@ -197,6 +197,8 @@ static bool stays(const struct clean_rule *rule, int64_t offset, const void *key
 		return true;
 	if (key_len == RECORD_NULL)
 		return !rule->drop_keyless;
+	if (rule->erased && erased_keys_find(rule->erased, key, key_len, offset, h->leader_epoch))
+		return false;
 	newest = clean_map_find(rule->map, key, key_len);
 	if (newest > offset)
 		return false;
@@ -213,7 +215,7 @@ uint32_t clean_count(const struct clean_rule *rule, const uint8_t *desc, const s
 	if (!has_keys(h))
 		return h->base_offset + h->cnt - 1 == rule->last_offset;
 	while (keys_next(&k))
-		cnt += stays(rule, h->base_offset + k.i - 1, k.key, k.key_len, k.is_tombstone);
+		cnt += stays(rule, h, h->base_offset + k.i - 1, k.key, k.key_len, k.is_tombstone);
 	return cnt;
 }
 
@@ -315,7 +317,7 @@ int clean_put_batch(const struct clean_rule *rule, const uint8_t *desc, const ui
 		const struct record *rec = &recs[i];
 
 		if ((!rule->drop_from || rec->offset < rule->drop_from) &&
-		    (all_stays(rule, h) || stays(rule, rec->offset, rec->key, rec->key_len,
+		    (all_stays(rule, h) || stays(rule, h, rec->offset, rec->key, rec->key_len,
 						 rec->value_len == RECORD_NULL))) {
 			if (!cnt++) {
 				first = i;

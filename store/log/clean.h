@@ -19,6 +19,7 @@
 #ifndef TOPICFS_STORE_CLEAN_H
 #define TOPICFS_STORE_CLEAN_H
 
+#include "lib/record/erased.h"
 #include "lib/record/format.h"
 #include "store/log/plog.h"
 
@@ -80,7 +81,8 @@ bool clean_is_due(const struct clean_state *st, const struct plog_config *config
 
 /* By what the records of one segment are judged. */
 struct clean_rule {
-	const struct clean_map *map; /* borrowed */
+	const struct clean_map *map;	  /* borrowed */
+	const struct erased_keys *erased; /* borrowed; may be NULL */
 	bool drop_tombstones, drop_keyless;
 	int64_t drop_from; /* nothing from this offset on stays; 0: there is no such bound */
 	/* This one stays, whatever it is: by the last record of a log copies are compared. -1: it

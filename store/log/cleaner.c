@@ -64,6 +64,12 @@ void cleaner_set_trim(struct cleaner *c)
 	c->state = K_LOOK;
 }
 
+void cleaner_set_erasure(struct cleaner *c, const struct erased_keys *keys)
+{
+	c->rule = (struct clean_rule){ .map = &c->map, .erased = keys, .last_offset = -1 };
+	c->state = K_LOOK;
+}
+
 void cleaner_hold_tombstones(struct cleaner *c, int64_t offset)
 {
 	c->hold_offset = offset;
@@ -394,7 +400,8 @@ static bool is_partly_told(const struct cleaner *c, const struct segment *seg)
 static int write_begin(struct cleaner *c)
 {
 	const struct segment *seg = c->seg;
-	bool is_partly = is_partly_told(c, seg);
+	/* An erasure compacts nothing, so a dirty segment stays dirty. */
+	bool is_partly = is_partly_told(c, seg) || c->rule.erased;
 	struct segment_head h = {
 		.base_pos = seg->base_pos,
 		.prev_max_ts_ms = seg->prev_max_ts_ms,
@@ -450,7 +457,8 @@ static int look_end(struct cleaner *c)
 	bool is_done = clean_is_dirty(seg->generation, seg->created_ms) && !is_partly;
 	bool has_old_head = c->kept && c->p->config.sets_has_batches && !seg->has_batches;
 
-	if (!seg->generation || is_done || c->gone || has_old_head || !is_needed(c))
+	if (c->gone ||
+	    (!c->rule.erased && (!seg->generation || is_done || has_old_head || !is_needed(c))))
 		return write_begin(c);
 	if (is_partly)
 		seg->told_offset = c->told_offset;
@@ -474,8 +482,9 @@ static int step_look(struct cleaner *c)
 		c->kept = c->gone = 0;
 		if (c->trims)
 			return write_begin(c);
-		c->rule.drop_tombstones = drops_tombstones(c);
-		if (!c->map.slots && (!c->rule.drop_tombstones || c->seg->no_tombstones)) {
+		c->rule.drop_tombstones = !c->rule.erased && drops_tombstones(c);
+		if (!c->map.slots && !c->rule.erased &&
+		    (!c->rule.drop_tombstones || c->seg->no_tombstones)) {
 			go_on(c, c->seg->base_offset + 1, K_LOOK);
 			return 0;
 		}

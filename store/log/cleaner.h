@@ -26,6 +26,7 @@
 #include "store/log/plog.h"
 
 struct cleaner;
+struct erased_keys;
 
 /* What the caller is to do before the next step. */
 enum cleaner_need {
@@ -53,6 +54,9 @@ MUST_CHECK int cleaner_new(struct plog *p, int64_t end, int64_t now_ms, uint32_t
 void cleaner_set_stamp(struct cleaner *c, int64_t stamp_ms);
 /* Makes a new pass remove only the batches before the log start, whatever the cleanup policy. */
 void cleaner_set_trim(struct cleaner *c);
+/* Makes a new pass remove only these records, and rewrite only their segments. It borrows `keys`.
+ */
+void cleaner_set_erasure(struct cleaner *c, const struct erased_keys *keys);
 /* Keeps the tombstones of the segments that end after this offset. */
 void cleaner_hold_tombstones(struct cleaner *c, int64_t offset);
 /*

@@ -156,6 +156,8 @@ struct plog {
 	int64_t uploaded_end; /* see config.awaits_upload; set by the owner */
 	/* All before it was cleaned when that was looked at last; -1: it was not yet. */
 	int64_t cleaned_offset;
+	/* No record is left of the erasures up to this index; see store_erase_keys(). */
+	uint64_t erased_index;
 	uint32_t rewrite_cnt; /* segments replaced since the log was opened */
 	/* The leader epoch of the record before last_epoch_end; known at once where that is
 	 * next_offset. */

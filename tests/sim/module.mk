@@ -6,7 +6,7 @@ cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c
 	exactly_once.c coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
 	mixed/mixed.c)
-cluster_TESTS += tests/sim/conditional.c tests/sim/keys.c
+cluster_TESTS += tests/sim/conditional.c tests/sim/keys.c tests/sim/erasure.c
 cluster_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c
 cluster_TESTS += tests/sim/groups/lost_input.c tests/sim/letters.c
 sim_TESTS += $(cluster_TESTS)
@@ -16,6 +16,7 @@ simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
 	mixed/mixed.c)
 simprograms_TESTS += tests/sim/conditional.c tests/sim/keys.c tests/sim/groups/lost_input.c
+simprograms_TESTS += tests/sim/erasure.c
 simprograms_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c tests/sim/letters.c
 
 # The simulated disk.
@@ -31,7 +32,7 @@ simcluster_SRC := $(addprefix tests/sim/lib/, simnet.c simnet_end.c simmount_co.
 simprograms_SRC := $(addprefix tests/sim/lib/, simcluster.c simcluster_check.c simcluster_ends.c \
 	simcluster_play.c simcluster_program.c simcluster_producer.c simcluster_version.c \
 	simconsumers.c simconsumers_program.c simworkers.c simworkers_program.c simscript.c \
-	simshippers.c simdamage.c)
+	simshippers.c simdamage.c simerasure.c)
 # Random faults, the workers of a queue, and the checks of tiered storage.
 simprograms_SRC += $(addprefix tests/sim/, faults/simfaults.c queue/simqueue.c tier/simtier.c)
 # Kafka clients.
@@ -41,7 +42,8 @@ simprograms_SRC += $(addprefix tests/sim/kafka/, simkafka.c simsocket.c simtrans
 rule_scripts := $(addprefix tests/sim/rules/, tier_rules.c queue_rules.c transaction_rules.c \
 	sequence_rules.c fsync_rules.c commit_rules.c visibility_rules.c pause_rules.c \
 	epoch_rules.c skip_rules.c replica_rules.c flush_rules.c trim_rules.c survivor_rules.c \
-	expiry_rules.c group_rules.c repair_rules.c address_rules.c key_ttl_rules.c)
+	expiry_rules.c group_rules.c repair_rules.c address_rules.c key_ttl_rules.c \
+	key_erasure_rules.c)
 sim_TESTS += $(rule_scripts)
 cluster_TESTS += $(rule_scripts)
 simprograms_TESTS += $(rule_scripts)

@@ -574,7 +574,8 @@ static void link_target(struct commit *c, struct commit_target *t)
 {
 	PRE(t->part && !t->commit);
 	t->commit = c;
-	part_cursor_init(&t->search, CURSOR_TO_COMMITTED | CURSOR_PASSES_DAMAGE, on_search_due);
+	part_cursor_init(&t->search, CURSOR_TO_COMMITTED | CURSOR_PASSES_DAMAGE | CURSOR_UNFILTERED,
+			 on_search_due);
 	list_put(&c->targets, &t->link);
 	c->target_cnt++;
 }

@@ -433,7 +433,7 @@ int producers_scan(struct producers *all, struct be_partition *part, struct part
 	bool was;
 	int r;
 
-	part_cursor_init(&own, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_init(&own, CURSOR_PASSES_DAMAGE | CURSOR_UNFILTERED, NULL);
 	cursor = cursor ? cursor : &own;
 	was = part_may_block(all->host->parts, true);
 	r = collect(all, part, &l);

@@ -56,7 +56,7 @@ struct producer_step *producers_step_new(struct producers *all, struct producer 
 	/* A single broker finds the partition of the records with the first one. */
 	s->epoch = part ? part_leader_epoch(part) : -1;
 	s->pending = 1;
-	part_cursor_init(&s->cursor, CURSOR_PASSES_DAMAGE, on_scan_due);
+	part_cursor_init(&s->cursor, CURSOR_PASSES_DAMAGE | CURSOR_UNFILTERED, on_scan_due);
 	list_init(&s->link);
 	list_put(&all->steps, &s->link);
 	if (p) {

@@ -151,7 +151,7 @@ int txn_find_batch(struct be_partition *p, int64_t from, int64_t number, uint32_
 	*ret = part_recovery_start(p) > from;
 	if (*ret)
 		return 0;
-	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE | CURSOR_UNFILTERED, NULL);
 	part_cursor_seek(&cursor, p, from, INT64_MAX);
 	while (!*ret && part_cursor_next(&cursor, &got) != READ_END) {
 		if (got.err)

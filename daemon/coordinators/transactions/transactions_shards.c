@@ -231,7 +231,9 @@ int64_t transactions_oldest_commit_ms(struct txn_shards *shards, uint32_t shard)
 
 	if (!all || txn_home(all, &home))
 		return INT64_MIN;
-	return MIN(oldest_stage_ms(&all->stages.commits), oldest_stage_ms(&all->stages.copied));
+	/* An erasure also waits for the tombstones of the discarded stages. */
+	return MIN(MIN(oldest_stage_ms(&all->stages.commits), oldest_stage_ms(&all->stages.copied)),
+		   oldest_stage_ms(&all->stages.discarded));
 }
 
 static void report_stopped(const struct txn_stage *st, struct health *h)

@@ -156,7 +156,8 @@
 	X(METADATA_GROUP_TRASH, 10) \
 	X(METADATA_GROUP_RESTORE, 10) \
 	X(METADATA_GROUP_PURGE, 10) \
-	X(METADATA_STATIC_SETTINGS, 12) /* "Brokers share the settings for deletion and access" */
+	X(METADATA_STATIC_SETTINGS, 12) /* "Brokers share the settings for deletion and access" */ \
+	X(METADATA_ERASE, 12) /* "`erase`" */
 
 /* enum quota_key */
 #define QUOTA_KEY_VERSIONS(X) \

@@ -47,7 +47,7 @@ def names(rig):
     return check
 
 
-@probe("Segment size", "Line in cluster/control, except create",
+@probe("Segment size", "Line in cluster/control, except create and erase",
        "delete-records or reassign lines per write")
 def control(rig):
     rig.limit(2147483647, lambda n: rig.create("c", f"segment.bytes={n}"), "EINVAL", "segment")

@@ -28,6 +28,7 @@ UNPROBED = {
         ("Brokers per cluster", "needs 256 brokers", "unit/raft/metadata/test_metadata_jobs.c"),
         ("Other brokers and client-only mounts connected to one broker", "needs 768 mounts", None),
         ("Partitions per cluster", "would open 65,536 replicas", "mount/limits/limits_alone.py"),
+        ("Pending erasures", "needs a broker that is down", "sim/rules/key_erasure_rules.c"),
         ("Data directories per broker", "no option adds a second one", None)),
     "groups": (
         ("Subscribed partitions per group", "needs a million partition directories", None),),

@@ -1,0 +1,179 @@
+/*
+ * `erase TOPIC KEY` in cluster/control. It appends a tombstone, waits until that is durable, and
+ * then commits the erasure of the key's earlier records. The tombstone comes first because its
+ * offset says which records those are. No message or log line has the key.
+ */
+#include "daemon/broker/control.h"
+
+#include "lib/base/hash.h"
+#include "lib/base/log.h"
+#include "lib/base/word_parse.h"
+#include "lib/record/key_path.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define USAGE                                                                                      \
+	"usage: erase TOPIC KEY, as the only line in its write; "                                  \
+	"spell a key with a space as in %%a%%20b"
+
+/* A request that waits for its tombstone. It has a reference to the topic. */
+struct pending_erase {
+	struct list link; /* broker.trims */
+	struct broker *b;
+	struct be_partition *part;
+	struct part_appended tombstone;
+	struct erased_key key;
+	uint32_t uid;
+	struct completion stored, *token;
+};
+
+static bool is_space(char c)
+{
+	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+static struct word take_word(struct word *rest)
+{
+	struct word w;
+
+	for (; rest->len && is_space(*rest->text); rest->len--)
+		rest->text++;
+	for (w = (struct word){ rest->text, 0 }; rest->len && !is_space(*rest->text); rest->len--) {
+		rest->text++;
+		w.len++;
+	}
+	return w;
+}
+
+bool control_is_erase(struct word text)
+{
+	return word_is(take_word(&text), "erase");
+}
+
+static struct metadata_cmd command_of(const struct pending_erase *e)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_ERASE,
+				    .actor = metadata_actor_of(e->uid),
+				    .partition = e->part->number,
+				    .erasure = { .action = ERASURE_BEGIN, .key = e->key } };
+
+	memcpy(cmd.topic_id, e->part->topic->id, sizeof(cmd.topic_id));
+	return cmd;
+}
+
+static int commit(struct pending_erase *e, struct be_why *why)
+{
+	struct be_partition *p = e->part;
+	struct metadata_cmd cmd;
+	int r;
+
+	if (p->topic->deleted)
+		return why_fail(why, -ENOENT, "the topic no longer exists");
+	if ((e->tombstone.is_provisional &&
+	     (!p->replica || !part_answer(p, e->tombstone.ticket, &e->tombstone))) ||
+	    e->tombstone.offset < 0)
+		return why_fail(
+			why, -EHOSTUNREACH,
+			"the tombstone is stored, but its offset is unknown: repeat the erase");
+	e->key.end = e->tombstone.offset;
+	/* A leader accepts an append only from a broker that knows its epoch. */
+	e->key.epoch = p->replica ? part_leader_epoch(p) : part_epoch(p);
+	cmd = command_of(e);
+	r = broker_propose(e->b, &cmd, e->token, why);
+	if (r == -EINPROGRESS)
+		LOG_AT(LOG_INFO, p->topic->name, 0,
+		       "user %u is erasing the key of the tombstone at offset %lld of partition %u",
+		       e->uid, (long long)e->key.end, p->number);
+	return r;
+}
+
+static void on_stored(struct completion *stored, int err, const struct be_why *reason)
+{
+	struct pending_erase *e = CONTAINER_OF(stored, struct pending_erase, stored);
+	struct be_why why = reason && err ? *reason : (struct be_why){};
+
+	err = err ?: commit(e, &why);
+	if (err != -EINPROGRESS)
+		complete(e->token, err, &why);
+	host_topic_unref(&e->b->host, e->part->topic);
+	list_remove(&e->link);
+	free(e);
+}
+
+static int append_tombstone(struct pending_erase *e, const uint8_t *key, size_t len,
+			    struct be_why *why)
+{
+	const struct record rec = { .key = key,
+				    .key_len = (uint32_t)len,
+				    .value_len = RECORD_NULL,
+				    .timestamp_ms = RECORD_NO_TIMESTAMP };
+	struct metadata_cmd cmd = command_of(e);
+	struct be_partition *p = e->part;
+	int r = broker_check(&e->b->host, &cmd, why->text);
+
+	if (!r && p->topic->has_stray_key)
+		return why_fail(why, -EOPNOTSUPP, "%s", part_error(p, -EOPNOTSUPP));
+	r = r ?: part_check_writer(p, why) ?: p->far ? 0 : part_open(p, why);
+	if (!r && part_delays_appends(p->topic, p))
+		return -EAGAIN;
+	r = r ?: disk_random(e->b->host.disk, &e->key.seed, sizeof(e->key.seed));
+	erased_key_identify(&e->key, key, len);
+	return r ?: part_append(p, PART_RECORDS(&rec, 1), NULL, NULL, &e->tombstone, why);
+}
+
+static int erase(struct broker *b, uint32_t uid, struct be_partition *p, const uint8_t *key,
+		 size_t len, struct completion *token, struct be_why *why)
+{
+	struct pending_erase *e = malloc(sizeof(*e));
+	int r;
+
+	if (!e)
+		return -ENOMEM;
+	*e = (struct pending_erase){
+		.b = b, .part = p, .uid = uid, .stored.done = on_stored, .token = token
+	};
+	r = append_tombstone(e, key, len, why) ?: part_wait(p, PART_STABLE, &e->stored);
+	if (r == -EINPROGRESS) {
+		p->topic->refs++;
+		list_put(&b->trims, &e->link);
+		return r;
+	}
+	r = r ?: commit(e, why);
+	free(e);
+	return r;
+}
+
+int control_erase(struct broker *b, const struct be_caller *caller, struct word text,
+		  struct completion *token, struct be_why *why)
+{
+	const struct word verb = take_word(&text), topic = take_word(&text);
+	const struct word path = take_word(&text);
+	char name[TOPIC_NAME_MAX + 1], spelling[KEY_PATH_MAX + 1];
+	uint8_t key[KEY_PATH_KEY_MAX];
+	const size_t len = (size_t)(path.text + path.len - verb.text);
+	struct be_topic *t;
+	size_t key_len;
+	int r;
+
+	if (!path.len || take_word(&text).len || memchr(verb.text, '\n', len) ||
+	    memchr(verb.text, 0, len))
+		return why_fail(why, -EINVAL, USAGE);
+	snprintf(name, sizeof(name), "%.*s", (int)MIN(topic.len, sizeof(name)), topic.text);
+	t = topic.len < sizeof(name) ? host_topic_find(&b->host, name) : NULL;
+	/* The words may have been swapped, so the message does not repeat this one either. */
+	if (!t)
+		return why_fail(why, -ENOENT, "no such topic");
+	if (host_check_caller(&b->host, caller, ACL_OBJECT(ACL_TOPIC, t), ACL_DELETE, MAY_OWN, why))
+		return -EACCES;
+	snprintf(spelling, sizeof(spelling), "%.*s", (int)MIN(path.len, sizeof(spelling)),
+		 path.text);
+	r = path.len < sizeof(spelling) ? key_path_get(spelling, key, &key_len) : -ENAMETOOLONG;
+	if (r == -ENAMETOOLONG)
+		return why_fail(why, r, "the key exceeds %u bytes", KEY_PATH_KEY_MAX);
+	if (r)
+		return why_fail(why, -EINVAL, USAGE);
+	return erase(b, caller->uid, t->parts[hash_partition(key, key_len, t->part_cnt)], key,
+		     key_len, token, why);
+}

@@ -1,0 +1,81 @@
+/*
+ * Hides the records of a partition's pending erasures until their bytes are gone. See
+ * docs/internals/decisions/key-erasure.md.
+ *
+ * To the calls of part.h, a hidden record looks as if compaction had removed it: its offset is a
+ * gap, and its bytes are a hole. Readers therefore notice nothing when the log is rewritten.
+ */
+#ifndef TOPICFS_REPLICATION_PART_ERASE_H
+#define TOPICFS_REPLICATION_PART_ERASE_H
+
+#include "lib/record/erased.h"
+#include "replication/parts.h"
+
+#include <errno.h>
+
+struct part_erasures {
+	struct erased_keys keys; /* owns its array, which is not empty */
+
+	/* Private. */
+	int64_t gap_start, gap_end; /* all records in between are hidden, in this leader epoch */
+	int32_t gap_epoch;
+	struct batch run; /* the visible part of the last batch that had hidden records */
+	struct buf value_pos;
+};
+
+#define UNVERIFIED_TEXT                                                                            \
+	"this broker has not rejoined its cluster, so it cannot know which keys have been erased"
+
+/* Replaces the pending erasures, and takes the array. It must be NULL if there are none. */
+void part_set_erasures(struct be_partition *p, struct erased_keys keys);
+void part_erasures_free(struct be_partition *p);
+
+/* Fails with -EHOSTUNREACH if the broker may have missed an erasure while it was down. */
+MUST_CHECK static inline int part_check_erasures(const struct be_partition *p)
+{
+	return p->topic->erasure.is_possible && p->topic->all->is_rejoining ? -EHOSTUNREACH : 0;
+}
+
+/* No record at or after this offset is hidden. It is 0 if none is. */
+static inline int64_t part_hidden_end(const struct be_partition *p)
+{
+	if (!p->erasures)
+		return 0;
+	/* While another broker is down, an erasure stays pending although this log is rewritten. */
+	if (!p->far && p->log && p->log->erased_index >= p->erasures->keys.index &&
+	    (!p->tier || p->view.start >= p->log->start_offset))
+		return 0;
+	return p->erasures->keys.end;
+}
+
+/* Returns an erasure that hides this record of the batch, or NULL. */
+static inline const struct erased_key *part_find_erasure(const struct be_partition *p,
+							 const struct batch *b, uint32_t idx)
+{
+	if (!p->erasures)
+		return NULL;
+	return erased_keys_find(&p->erasures->keys, b->recs[idx].key, b->recs[idx].key_len,
+				b->head.base_offset + idx, b->head.leader_epoch);
+}
+
+/* Like part_batch(), but it includes the hidden records. */
+MUST_CHECK int part_batch_unfiltered(struct be_partition *p, int64_t offset,
+				     const struct batch **ret);
+
+/* For part_read.c, if part_hidden_end() is not 0. They fail like the calls of part.h. */
+MUST_CHECK int part_visible_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
+/* Lowers *len to the visible bytes at pos. Fails with -ENXIO if there are none, and sets *ret_next.
+ */
+MUST_CHECK int part_visible_bytes(struct be_partition *p, uint64_t pos, size_t *len,
+				  uint64_t *ret_next);
+/* Counts the hidden records in [offset, end). */
+MUST_CHECK int part_count_hidden(struct be_partition *p, int64_t offset, int64_t end,
+				 int64_t *ret_cnt);
+
+/*
+ * Call before the local log gets copies of records from this offset on, which may be erased ones.
+ * Fails with -EAGAIN until this broker has withdrawn its report that it has none.
+ */
+MUST_CHECK int part_before_import(struct be_partition *p, int64_t offset);
+
+#endif
