@@ -151,7 +151,7 @@ daemon/broker_USES := daemon/registry daemon/trash lib/quota daemon/report lib/r
 	daemon/tiering store/tier daemon/access daemon/coordinators/queues daemon/mirrors \
 	raft/metadata/versions
 daemon/broker_CHECKS := mixed control_create group_access group_watched kafka_stop_order \
-	expiry_rules cluster_shared_settings transaction_rules
+	expiry_rules cluster_shared_settings transaction_rules key_erasure_rules key_erase
 
 # restore, and the verification of an object store.
 FOLDERS += daemon/tiering/backup

@@ -59,7 +59,7 @@ static int cut_run(struct part_erasures *e, const struct batch *b, uint32_t firs
 	buf_put_le32(&e->value_pos, h.plain_len);
 	e->run = (struct batch){ .head = h,
 				 .recs = b->recs + first,
-				 .value_pos = (const uint32_t *)(const void *)e->value_pos.data };
+				 .value_pos = (const uint32_t *)e->value_pos.data };
 	return buf_err(&e->value_pos);
 }
 

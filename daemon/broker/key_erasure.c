@@ -199,7 +199,6 @@ static void propose(struct broker *b, const struct be_topic *t, struct metadata_
 {
 	struct key_erasure *e = &b->key_erasure;
 
-	cmd->kind = METADATA_ERASE;
 	memcpy(cmd->topic_id, t->id, sizeof(t->id));
 	e->proposal.done = on_proposed;
 	e->is_proposing = broker_propose(b, cmd, &e->proposal, NULL) == -EINPROGRESS;
@@ -209,7 +208,8 @@ static void report(struct broker *b, const struct pending *at)
 {
 	const struct erasure_report old = own_report(&b->host, at->mt);
 	struct topic_erasure *t = &at->t->erasure;
-	struct metadata_cmd cmd = { .node = b->host.options->node,
+	struct metadata_cmd cmd = { .kind = METADATA_ERASE,
+				    .node = b->host.options->node,
 				    .incarnation = b->host.incarnation,
 				    .erasure = { .action = ERASURE_REPORT,
 						 .index = t->scrubbed_index,
@@ -241,6 +241,7 @@ static void replace_objects(struct broker *b, const struct pending *at)
 			continue;
 		propose(b, at->t,
 			&(struct metadata_cmd){
+				.kind = METADATA_ERASE,
 				.partition = e->partition,
 				.erasure = { .action = ERASURE_REPLACED, .index = e->key.index } });
 	}

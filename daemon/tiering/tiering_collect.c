@@ -239,7 +239,7 @@ static void end_erasures(struct tier_collector *c)
 	struct metadata_cmd cmd = { .kind = METADATA_ERASE,
 				    .erasure = { .action = ERASURE_SWEPT,
 						 .index = c->generation } };
-	const struct root *roots = (const struct root *)(const void *)c->roots.data;
+	const struct root *roots = (const struct root *)c->roots.data;
 
 	for (size_t i = 0; i < c->roots.len / sizeof(*roots); i++)
 		if (roots[i].reserved)

@@ -110,8 +110,10 @@ static int erase(struct program *p, unsigned key)
 
 static void read_some(struct program *p)
 {
-	static const char *const paths[] = { TOPIC "/0", TOPIC "/0@0..json", TOPIC "/0@-5..",
-					     TOPIC "/keys/0/all", TOPIC "/keys/1/value" };
+	static const char *const paths[] = {
+		TOPIC "/0",	     TOPIC "/0@0..json",    TOPIC "/0@-5..",
+		TOPIC "/keys/0/all", TOPIC "/keys/1/value", TOPIC "/keys/%%/values.json"
+	};
 	const struct fleet_broker *b = program_mount(p);
 	const unsigned cnt = model->value_cnt;
 	bool *is_hidden = calloc(VALUES_MAX, sizeof(bool));
@@ -165,16 +167,15 @@ static void check_file(void *c, const char *path, struct word contents)
 
 static void check_mount(struct program *p, unsigned mount, struct buf *data)
 {
-	uint8_t *cnts = calloc(VALUES_MAX, 1);
+	uint8_t cnts[VALUES_MAX] = {};
 	const struct value *v;
 	struct word text;
 
-	MUST(p, cnts && !script_cat(p, mount, NODE_TOPICS, TOPIC "/0@0..json", data));
+	MUST(p, !script_cat(p, mount, NODE_TOPICS, TOPIC "/0@0..json", data));
 	for (text = word_of_buf(data); (v = next_value(&text));)
 		MUST(p, !v->is_erased && !cnts[v - model->values]++);
 	for (unsigned i = 0; i < model->value_cnt; i++)
 		MUST(p, cnts[i] || !model->values[i].is_written || model->values[i].is_at_risk);
-	free(cnts);
 }
 
 static void run(struct program *p)

@@ -217,6 +217,52 @@ static void a_later_commit_is_a_new_write(struct program *p)
 	transact_disconnect(&k);
 }
 
+/* The commit cannot finish while its other partition is offline. The next coordinator searches for
+ * the batch, and must not append it again after the tombstone. */
+static void a_pending_commit_keeps_its_batch(struct program *p)
+{
+	struct transact_client k = { .program = p,
+				     .id = "k",
+				     .topic = "u",
+				     .producer = -1,
+				     .epoch = -1,
+				     .timeout_us = 2000000 };
+	struct transact_batch v[] = {
+		{ .cnt = 1, .transaction = 7000, .key_len = 1, .keys = (const uint8_t *)"b" },
+		{ .cnt = 1, .transaction = 7001, .key_len = 1, .keys = (const uint8_t *)"d" },
+	};
+	unsigned holder, offline;
+
+	MUST(p, !program_administer(
+			p, "control",
+			"create u key.index=true num.partitions=2 replication.factor=1\n"));
+	v[0].partition = hash_partition("b", 1, 2);
+	v[1].partition = hash_partition("d", 1, 2);
+	holder = script_leader(p->c, "u", v[0].partition);
+	offline = script_leader(p->c, "u", v[1].partition);
+	MUST(p, holder != offline);
+	UNTIL(p, !transact_retries(&k, transact_init(&k)));
+	transact_enable_v2(p, program_mount(p));
+	k.is_v2 = true;
+	TRANSACT_RETRY(&k, transact_send(&k, v, 2));
+	simcluster_kill(p->c, offline, false);
+	UNTIL(p, (transact_retries(&k, transact_finish(&k, true)),
+		  script_end_of(p->c, "u", v[0].partition, holder) == 1));
+	transact_disconnect(&k);
+	MUST(p, !program_administer(p, "control", "erase u b\n"));
+	MUST(p, reads(p, holder, "u/keys/b/all", "\n"));
+	program_sleep(p, 5000000);
+	MUST(p, !host_topic_find(p->c->fleet.v[holder].m.fs->host, "u")
+			 ->parts[v[0].partition]
+			 ->log->erased_index);
+	rules_restart(p, script_coordinator(p->c), true);
+	script_start(p, offline);
+	UNTIL(p, simcluster_are_mounted(p->c) && simerasure_is_complete(p->c));
+	MUST(p, reads(p, holder, "u/keys/b/all", "\n") &&
+			reads(p, holder, "u/keys/d/all", "7001 000\n"));
+	MUST(p, !is_on_a_disk(p, "7000 000"));
+}
+
 static void the_objects_are_replaced(struct program *p)
 {
 	struct simbucket *store = p->c->fleet.store;
@@ -262,6 +308,7 @@ static const struct script all[] = {
 	RULE(a_new_replica_erases_its_copy, 5),
 	RULE(a_later_commit_is_a_new_write, 1),
 	RULE(a_later_commit_is_a_new_write, 3),
+	RULE(a_pending_commit_keeps_its_batch, 3),
 	RULE(the_objects_are_replaced, 1),
 	RULE(the_objects_are_replaced, 3),
 	RULE(pending_erasures_are_bounded, 1),
