@@ -30,7 +30,6 @@ struct writer_state {
 	int32_t writer;	    /* the process of the last write; 0: hidden */
 	int32_t err;	    /* the failure after which nothing is stored */
 	bool is_dirty;	    /* the contents have changed since they were stored */
-	bool is_duplicated; /* a descriptor was closed, and the file stayed open */
 	bool has_writer_closed;
 	bool is_synchronous; /* O_SYNC or O_DSYNC */
 	bool is_unsaved;     /* the relay lacks some of the contents */
@@ -317,24 +316,23 @@ static void writer_fsync(struct fs *fs, struct fs_req *req, struct handle *h)
 
 /* ---- Closing ---- */
 
-/*
- * A shell opens the file, and closes it after its commands have. If /proc does not show the
- * descriptors, the writer's close still is the last one unless some descriptor was closed before,
- * because a redirection closes the original of its duplicate before the first write.
- */
-static bool is_last_close(const struct writer_state *s, struct closer c, bool has_owner)
+/* A shell opens the file, and closes it after its commands have. If /proc does not show the
+ * descriptors, this may be the close after `printf ... >&3`. A plain client of the socket has only
+ * one descriptor. */
+static bool is_last_close(const struct fs_req *req, const struct writer_state *s, struct closer c)
 {
-	if (c.how == SESSION_CLOSE_LAST)
-		return c.is_opener && s->has_writer_closed;
-	return c.how != SESSION_CLOSE_DUPLICATE && has_owner && !s->is_duplicated;
+	if (req->transport->origin == FROM_SOCKET && !caller_thin_mount(req->caller.pid))
+		return true;
+	return c.how == SESSION_CLOSE_LAST && c.is_opener && s->has_writer_closed;
 }
 
-static struct closer find_closer(struct fs_req *req, const struct handle *h, bool has_owner)
+static struct closer find_closer(struct fs_req *req, const struct handle *h)
 {
 	const struct where w = {
 		.kind = h->kind, .topic = h->topic, .key = h->key, .node = h->node
 	};
 	const struct writer_state *s = &writer_of(h)->s;
+	const bool has_owner = s->owner && s->owner == req->in.owner;
 
 	/* Without the inode, only an exit is recognized, which saves reading all descriptors. */
 	return closer_of(req, h, s->writer, has_owner, s->is_dirty ? node_ino(&w) : 0);
@@ -343,8 +341,7 @@ static struct closer find_closer(struct fs_req *req, const struct handle *h, boo
 static void writer_flush(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	struct writer_state *s = &writer_of(h)->s;
-	const bool has_owner = s->owner && s->owner == req->in.owner;
-	const struct closer c = find_closer(req, h, has_owner);
+	const struct closer c = find_closer(req, h);
 	const bool is_concerned = c.is_writer || c.is_opener;
 	struct be_why why = { 0 };
 	int r = 0;
@@ -360,11 +357,10 @@ static void writer_flush(struct fs *fs, struct fs_req *req, struct handle *h)
 	if (is_concerned && repeats_failure(req, h))
 		return;
 	s->has_writer_closed |= c.is_writer && c.how == SESSION_CLOSE_LAST;
-	if (is_replay(fs, h) || (s->is_dirty && is_last_close(s, c, has_owner))) {
+	if (is_replay(fs, h) || (s->is_dirty && is_last_close(req, s, c))) {
 		store_and_wait(req, h, s->is_synchronous ? PART_STABLE : PART_COMMITTED);
 		return;
 	}
-	s->is_duplicated = true;
 	h->marks.is_flushed = true;
 	save(fs, h);
 	/* RELEASE cannot report a failure, so this is the last chance. More bytes may follow. */
@@ -482,11 +478,9 @@ struct key_writer_progress key_writer_progress(const struct handle *h)
 					     .is_sealed = w->is_sealed || w->is_scattered };
 }
 
-void key_writer_continue(struct handle *h, bool is_sealed)
+void key_writer_seal(struct handle *h)
 {
-	writer_of(h)->is_sealed = is_sealed;
-	/* The last broker may have seen a close. */
-	writer_of(h)->s.is_duplicated = true;
+	writer_of(h)->is_sealed = true;
 }
 
 /* ---- Removing ---- */

@@ -30,8 +30,8 @@ struct key_writer_progress {
 };
 
 struct key_writer_progress key_writer_progress(const struct handle *h);
-/* Call after such a file was reopened. A sealed one can be synced and closed, but not changed. */
-void key_writer_continue(struct handle *h, bool is_sealed);
+/* Continues a file that was sealed. It can be synced and closed, but not changed. */
+void key_writer_seal(struct handle *h);
 
 /* Handles the UNLINK of a value in this directory, by appending a tombstone. */
 void key_value_unlink(struct fs_req *req, const struct where *dir, const char *name);

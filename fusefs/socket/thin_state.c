@@ -385,8 +385,8 @@ static int take_state(struct client *c, struct handle *h)
 		r = reader_take_state(c->fs, h, &state, c->q.pos);
 	else if (kind == STATE_APPENDER)
 		r = take_appender(h, &state);
-	else if (kind == STATE_VALUE)
-		key_writer_continue(h, cur_get_u8(&state));
+	else if (kind == STATE_VALUE && cur_get_u8(&state))
+		key_writer_seal(h);
 	return !r && (state.err || cur_left(&state)) ? -EBADMSG : r;
 }
 
