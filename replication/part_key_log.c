@@ -8,6 +8,7 @@
 #include "replication/part_erase.h"
 #include "replication/part_replica.h"
 #include "store/copy.h"
+#include "store/replica/tombstones.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -127,6 +128,14 @@ int key_log_list(struct be_partition *p, const struct part_view *v, const struct
 	return 0;
 }
 
+/* A follower of a prefix keeps a table, in which the key of a missed tombstone would stay. */
+static int check_tombstones(struct be_partition *p, int64_t offset)
+{
+	int64_t end;
+
+	return tombstones_removed_end(p->log, offset, &end) ?: end > offset ? -ESTALE : 0;
+}
+
 int key_log_scan(struct be_partition *p, const struct part_view *v, struct record_key prefix,
 		 int64_t offset, const struct batch **ret, int64_t *ret_end)
 {
@@ -139,7 +148,8 @@ int key_log_scan(struct be_partition *p, const struct part_view *v, struct recor
 		return -ENODATA;
 	if (offset < p->log->start_offset)
 		return -EOPNOTSUPP;
-	r = part_check_erasures(p) ?: plog_key_scan(p->log, prefix, ret_end, v->end, ret);
+	r = part_check_erasures(p) ?: check_tombstones(p, offset);
+	r = r ?: plog_key_scan(p->log, prefix, ret_end, v->end, ret);
 	if (r || !part_find_erasure(p, *ret, 0))
 		return r;
 	++*ret_end;

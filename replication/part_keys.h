@@ -53,7 +53,8 @@ MUST_CHECK int part_key_back(struct be_partition *p, struct record_key key, int6
 MUST_CHECK int part_key_list(struct be_partition *p, const struct key_listing *l,
 			     struct key_item *ret);
 /* Like part_key_batch(), for all keys with a prefix. It reads the log from `offset` on, and fails
- * with -EINPROGRESS after a slice of work without a match. Call it again from *ret_end. */
+ * with -EINPROGRESS after a slice of work without a match. Call it again from *ret_end. It fails
+ * with -ESTALE also if compaction may have removed a tombstone at or after `offset`. */
 MUST_CHECK int part_prefix_batch(struct be_partition *p, struct record_key prefix, int64_t offset,
 				 const struct batch **ret, int64_t *ret_end);
 

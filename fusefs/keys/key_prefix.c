@@ -516,14 +516,36 @@ static int reader_new(struct fs *fs, struct handle *h)
 	return 0;
 }
 
+/* Finds out before the first read whether the changes are still there. */
+static int check_changes(struct handle *h)
+{
+	struct prefix_reader *r = reader_of(h);
+	int result = 0;
+
+	for (uint32_t i = 0; i < r->merge.part_cnt; i++) {
+		struct be_partition *p = h->topic->parts[i];
+		const struct batch *b;
+		int64_t end;
+		int err = has_gap(r, p) ? -ESTALE : 0;
+
+		if (!err && r->next[i] < part_view(p)->end)
+			err = part_prefix_batch(p, h->key->prefix, r->next[i], &b, &end);
+		if (err == -ESTALE)
+			return err;
+		if (err == -EAGAIN)
+			result = err;
+	}
+	return result;
+}
+
 static int start_at(struct handle *h, struct word position, struct be_why *why)
 {
 	struct prefix_reader *r = reader_of(h);
 	struct key_position p;
-	int err = key_position_get(position, &p) ?: take_position(r, &p);
+	int err = key_position_get(position, &p) ?: take_position(r, &p) ?: check_changes(h);
 
-	for (uint32_t i = 0; !err && i < r->merge.part_cnt; i++)
-		err = has_gap(r, h->topic->parts[i]) ? -ESTALE : 0;
+	if (err == -EAGAIN)
+		return err;
 	/* After ESTALE, an open would be repeated. */
 	if (err == -ESTALE)
 		return why_fail(why, -ERANGE, STALE_TEXT);

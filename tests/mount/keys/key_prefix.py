@@ -95,6 +95,37 @@ def check_deletion():
     assert_eq([("d.a", "kept")], pairs_of(read("t/keys/%d%/values.json")))
 
 
+def check_compaction():
+    """Compaction overtakes a listing, and then removes a tombstone that a reader has not seen."""
+    def put_all(value):
+        append("c/all.json", b"".join(b'{"key":"%03d","value":%s}\n' % (n, value) for n in keys))
+
+    keys = range(400)
+    make_topic("c", 1, "key.index=true", "cleanup.policy=compact", "segment.ms=100",
+               "min.cleanable.dirty.ratio=0", "delete.retention.ms=1")
+    put_all(b'"%s"' % (b"v" * 500))
+    with (open(topic("c/keys/%%/values.json"), "rb") as file,
+          opened(topic("c/keys/%%/values@latest.json"), os.O_RDONLY) as behind):
+        first = take(file, 1)
+        run("echo x > c/keys/gone/value; rm c/keys/gone/value")
+        put_all(b'"new"')
+        wait_until(lambda: len(records("c/0.json")) == len(keys), 30, "compaction")
+        assert_eq([f"{n:03}" for n in keys], [key for key, _ in first + pairs_of(file.read())])
+        assert_errno("ESTALE", os.read, behind, 999)
+
+
+def check_transaction():
+    os.mkdir(MNT + "/transactions/x")
+    with (opened(MNT + "/transactions/x/control", os.O_RDWR) as control,
+          open(topic("t/keys/%x.%/values@earliest.json"), "rb") as stream):
+        for end in "abort", "commit":
+            os.write(control, b"begin\n")
+            append("../transactions/x/topics/t/by-key/x." + end, b"v\n")
+            assert_eq([], os.listdir(topic("t/keys/%x.%")))
+            os.write(control, end.encode() + b"\n")
+        assert_eq([("x.commit", "v")], take(stream, 1))
+
+
 def check_large_values():
     """The partitions cannot all hold their next record at once."""
     make_topic("large", 8, "key.index=true")
@@ -104,11 +135,15 @@ def check_large_values():
         read("large/keys/%%/values.json"))
 
 
-with Broker():
+with Broker("--set", "log.cleaner.backoff.ms=20"):
     make_topic("t", 3, "key.index=true")
     check_no_gap()
     check_jsonl()
     check_tail()
     check_wakeups()
     check_deletion()
+    # Replicas wait a minute before they compact a segment.
+    if IS_THIN or "TOPICFS_BINARY" not in os.environ:
+        check_compaction()
+    check_transaction()
     check_large_values()

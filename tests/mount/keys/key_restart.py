@@ -75,11 +75,28 @@ def check_crashed_writes():
     assert wanted == read("crashes/keys/k/all").splitlines()
 
 
+def check_crashed_listing():
+    keys = [f"k{n:04}" for n in range(3000)]
+    make_topic("list", 2, "key.index=true")
+    append("list/all.json", "".join('{"key":"%s","value":"v"}\n' % key for key in keys).encode())
+    with (os.scandir(topic("list/keys")) as listing,
+          open(topic("list/keys/%k%/values@earliest.json"), "rb") as values):
+        for n, key in enumerate(keys):
+            assert_eq([key] * 2, [next(listing).name, json.loads(values.readline())["key"]])
+            if n % 1400 == 0:
+                crash()
+        assert_eq([], list(listing))
+        run(TOPICFS, "reload", MNT, cwd="/")
+        append("list/keys/knew/all", b"x\n")
+        assert_eq("knew", json.loads(values.readline())["key"])
+
+
 allow_log("killed by signal 9")
 with Broker("--set", "trash.retention.ms=0") as broker:
     check_changed_topic()
     check_idle_followers()
     check_crashed_writes()
+    check_crashed_listing()
     make_topic("t", 1, "key.index=true")
     append("t/keys/v/all", b"old\n")
     watcher = Watcher(topic(KEY + "/all"))
