@@ -174,8 +174,8 @@ def check_keys():
         f.write(b"create fleet key.index=true num.partitions=3\n")
     names = [f"site{n % 2}.dev{n:03}" for n in range(120)]
     for state in "old", "new":
-        append("fleet/all.json", "".join(
-            json.dumps({"key": name, "value": f"{state} {name}"}) + "\n" for name in names).encode())
+        lines = (json.dumps({"key": name, "value": f"{state} {name}"}) + "\n" for name in names)
+        append("fleet/all.json", "".join(lines).encode())
     os.unlink(topic("fleet/keys/site1.dev001/value"))
     expected = [f"new {name}" for name in names[3::2]]
     page.go("#/topics/fleet")
