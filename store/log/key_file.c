@@ -141,7 +141,7 @@ bool key_block_put(struct key_block *b, const struct key_entry *e)
 		offsetof(struct key_block, slots) + (b->cnt + 1U) * sizeof(*b->slots);
 	const struct record_key last = b->cnt ? key_block_entry(b, b->cnt - 1U).name : e->name;
 	const bool is_repeat =
-		b->cnt && last.len == e->name.len && !record_key_compare(last, e->name);
+		b->cnt && last.len == e->name.len && !key_name_compare(last, e->name);
 	const size_t len = is_repeat ? 0 : e->name.len;
 	size_t pos = b->cnt ? b->slots[b->cnt - 1].name_pos : KEY_BLOCK_LEN;
 

@@ -113,9 +113,28 @@ static inline struct key_entry key_block_entry(const struct key_block *b, uint32
 				   s->is_tombstone };
 }
 
+/* Like record_key_compare(). Calling memcmp() for short names would take a quarter of a listing. */
+static inline int key_name_compare(struct record_key a, struct record_key b)
+{
+	const size_t len = MIN(a.len, b.len);
+
+	if (len < 8 || len > 32)
+		return record_key_compare(a, b);
+	/* The last word overlaps the one before it. */
+	for (size_t pos = 0;; pos = MIN(pos + 8, len - 8)) {
+		const uint64_t x = le64_load((const uint8_t *)a.data + pos);
+		const uint64_t y = le64_load((const uint8_t *)b.data + pos);
+
+		if (x != y)
+			return __builtin_bswap64(x) < __builtin_bswap64(y) ? -1 : 1;
+		if (pos == len - 8)
+			return (a.len > b.len) - (a.len < b.len);
+	}
+}
+
 static inline bool key_entry_is_before(struct key_entry e, struct record_key name, int64_t offset)
 {
-	const int order = record_key_compare(e.name, name);
+	const int order = key_name_compare(e.name, name);
 
 	return order ? order < 0 : e.offset < offset;
 }

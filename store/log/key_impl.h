@@ -21,6 +21,7 @@
 #define KEY_MERGE_WIDTH_MAX 8U
 /* The blocks in one read of a merge, and in one write. */
 #define KEY_IO_BLOCKS 16U
+#define KEY_CACHED_SPANS 128U
 /* The cost of opening or deleting a file, in records. */
 #define KEY_OPEN_WORK 256U
 
@@ -86,10 +87,8 @@ struct key_cached {
 	struct key_block block;
 };
 
-/* The span that was read last. */
+/* The records of a span that has been read. */
 struct key_records {
-	uint64_t seed; /* of its segment; 0: none */
-	int64_t offset;
 	struct key_span span;
 	struct batch_head head;
 	struct buf bytes, headers;
@@ -100,7 +99,15 @@ struct key_scratch {
 	struct hash_table blocks;
 	struct list lru; /* the least recently used block comes first */
 	uint32_t block_cnt;
-	struct key_records records;
+	/* A listing alternates between partitions, whose neighboring keys often share spans. */
+	struct key_span_tag {
+		uint64_t seed; /* of the segment */
+		int64_t offset;
+		uint32_t cnt; /* 0: unused */
+	} span_tags[KEY_CACHED_SPANS];
+	struct key_records *spans[KEY_CACHED_SPANS]; /* owned; NULL until it is needed */
+	uint64_t span_bytes;
+	uint32_t next_span; /* to replace */
 	struct batch result;
 	uint32_t value_pos[2];
 	uint8_t name[KEY_NAME_MAX]; /* of the last item of a listing */
@@ -280,9 +287,14 @@ MUST_CHECK int key_index_align(struct key_index *x);
 /* key_record.c */
 /* Reads the record at an offset as a batch of one. Fails with
  * -ENOENT if there is no such record. *ret_is_span_valid is whether the span was of its segment. */
-MUST_CHECK int key_record_read(struct plog *p, int64_t offset, const uint8_t *span,
+MUST_CHECK int key_record_read(struct plog *p, int64_t offset, const uint8_t *stored,
 			       bool *ret_is_span_valid, const struct batch **ret);
 /* Returns the record if it is in memory, or NULL. */
 const struct batch *key_record_cached(struct plog *p, int64_t offset);
+/* Call when offsets may be reused. */
+static inline void key_record_forget(struct key_scratch *s)
+{
+	memset(s->span_tags, 0, sizeof(s->span_tags));
+}
 
 #endif

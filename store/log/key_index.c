@@ -48,8 +48,11 @@ void key_pool_fini(struct key_pool *pool)
 		free(LIST_ENTRY(pos, struct key_cached, link));
 	hash_table_fini(&s->blocks);
 	trim_buffers(s, 0);
-	buf_fini(&s->records.bytes);
-	buf_fini(&s->records.headers);
+	for (uint32_t i = 0; i < KEY_CACHED_SPANS && s->spans[i]; i++) {
+		buf_fini(&s->spans[i]->bytes);
+		buf_fini(&s->spans[i]->headers);
+		free(s->spans[i]);
+	}
 	expansion_fini(&s->expansion);
 	free(s->writer);
 	free(s);
@@ -65,10 +68,9 @@ uint64_t key_pool_memory(const struct key_pool *pool)
 		return 0;
 	for (const struct key_merge *m = pool->merge; m; m = m->below)
 		bytes += sizeof(*m) + m->cnt * sizeof(m->inputs[0]);
-	return bytes + sizeof(*s) + (s->writer ? sizeof(*s->writer) : 0) +
+	return bytes + s->span_bytes + sizeof(*s) + (s->writer ? sizeof(*s->writer) : 0) +
 	       s->block_cnt * sizeof(struct key_cached) + s->meta.cap + s->data.cap +
-	       s->sorted.cap + s->records.bytes.cap + s->expansion.unpacked.cap +
-	       s->expansion.cap * sizeof(struct record);
+	       s->sorted.cap + s->expansion.unpacked.cap + s->expansion.cap * sizeof(struct record);
 }
 
 /* ---- Files ---- */
@@ -392,9 +394,9 @@ void plog_keys_wake(struct plog *p)
 
 void plog_keys_attach(struct plog *p, struct key_pool *pool)
 {
-	/* Recovery may have truncated the segment of the span in memory. */
+	/* Recovery may have truncated the segments of the cached spans. */
 	if (pool->scratch)
-		pool->scratch->records.seed = 0;
+		key_record_forget(pool->scratch);
 	p->keys.pool = pool;
 	list_init(&p->keys.link);
 	plog_keys_wake(p);
@@ -479,7 +481,7 @@ int plog_keys_cut(struct plog *p, int64_t offset, bool syncs)
 		return r;
 	x = p->keys.index;
 	if (p->keys.pool)
-		p->keys.pool->scratch->records.seed = 0;
+		key_record_forget(p->keys.pool->scratch);
 	if (x->tail.end > offset)
 		key_table_drop(&x->tail);
 	key_table_drop(&x->patch);

@@ -6,6 +6,9 @@
  */
 #include "store/log/key_impl.h"
 
+/* A span with more bytes is replaced by the next one that is read. */
+#define CACHED_SPAN_BYTES ((size_t)16 * KIB)
+
 /* Appends a part of a file to `out`, and adds its hash to *sum. */
 static int read_part(struct segment *seg, enum segment_file file, uint64_t pos, size_t len,
 		     struct buf *out, uint64_t *sum)
@@ -59,8 +62,6 @@ static int read_span(struct segment *seg, struct key_records *c)
 	uint64_t sum = 0, idx;
 	int r;
 
-	if (b->cap > (size_t)CHUNK_LEN)
-		buf_fini(b);
 	buf_reset(b);
 	r = read_part(seg, SEGMENT_META, s->meta_pos, FORMAT_BATCH_LEN, b, &sum)
 		    ?: format_get_batch(b->data, b->len, s->meta_pos, &c->head);
@@ -111,14 +112,18 @@ static struct segment *segment_of(const struct plog *p, int64_t offset)
 const struct batch *key_record_cached(struct plog *p, int64_t offset)
 {
 	struct key_scratch *s = p->keys.pool->scratch;
-	const struct key_records *c = &s->records;
 	const struct segment *seg = segment_of(p, offset);
 	const struct batch *b;
 
 	if (!seg || !seg->loaded)
 		return NULL;
-	if (c->seed && c->seed == seg->seed && (uint64_t)(offset - c->offset) < c->span.cnt)
-		return single(s, &c->head, &c->recs[offset - c->offset]);
+	for (uint32_t i = 0; i < KEY_CACHED_SPANS; i++) {
+		const struct key_span_tag *t = &s->span_tags[i];
+
+		if (t->seed == seg->seed && (uint64_t)(offset - t->offset) < t->cnt)
+			return single(s, &s->spans[i]->head,
+				      &s->spans[i]->recs[offset - t->offset]);
+	}
 	b = segment_cached_offset(seg, offset);
 	return b && (uint64_t)(offset - b->head.base_offset) < b->head.cnt
 		       ? single(s, &b->head, &b->recs[offset - b->head.base_offset])
@@ -139,31 +144,60 @@ static int read_batch(struct segment *seg, uint32_t meta_pos, const struct batch
 	return r < 0 ? r : -EBADMSG;
 }
 
-int key_record_read(struct plog *p, int64_t offset, const uint8_t *span, bool *ret_is_span_valid,
+/* Reads a span into the cache, and gets one of its records. */
+static int read_cached(struct segment *seg, const struct key_span *span, int64_t offset,
+		       const struct batch **ret)
+{
+	struct key_scratch *s = seg->plog->keys.pool->scratch;
+	const int64_t first = seg->base_offset + span->off;
+	struct key_span_tag *tag = &s->span_tags[s->next_span];
+	struct key_records *c = s->spans[s->next_span];
+	int r;
+
+	if ((uint64_t)(offset - first) >= span->cnt)
+		return -EBADMSG;
+	if (!c) {
+		c = s->spans[s->next_span] = calloc(1, sizeof(*c));
+		if (!c)
+			return -ENOMEM;
+		s->span_bytes += sizeof(*c);
+	}
+	s->span_bytes -= c->bytes.cap + c->headers.cap;
+	if (c->bytes.cap + c->headers.cap > CACHED_SPAN_BYTES) {
+		buf_fini(&c->bytes);
+		buf_fini(&c->headers);
+	}
+	tag->cnt = 0;
+	c->span = *span;
+	r = read_span(seg, c);
+	s->span_bytes += c->bytes.cap + c->headers.cap;
+	if (r)
+		return r;
+	*tag = (struct key_span_tag){ seg->seed, first, span->cnt };
+	if (c->bytes.cap + c->headers.cap <= CACHED_SPAN_BYTES)
+		s->next_span = (s->next_span + 1) % KEY_CACHED_SPANS;
+	*ret = single(s, &c->head, &c->recs[offset - first]);
+	return 0;
+}
+
+int key_record_read(struct plog *p, int64_t offset, const uint8_t *stored, bool *ret_is_span_valid,
 		    const struct batch **ret)
 {
 	struct key_scratch *s = p->keys.pool->scratch;
 	struct segment *seg = segment_of(p, offset);
-	struct key_records *c = &s->records;
 	const struct batch *b = NULL;
+	struct key_span span;
 	int r = seg ? segment_load(seg) : 0;
 
 	if (r)
 		return r;
-	c->seed = 0;
-	*ret_is_span_valid = seg && !key_span_decode(span, seg->seed, &c->span);
+	*ret_is_span_valid = seg && !key_span_decode(stored, seg->seed, &span);
 	r = -EBADMSG;
 	if (*ret_is_span_valid) {
-		c->offset = seg->base_offset + c->span.off;
-		if ((uint64_t)(offset - c->offset) < c->span.cnt)
-			r = read_span(seg, c);
-		if (!r) {
-			c->seed = seg->seed;
-			*ret = single(s, &c->head, &c->recs[offset - c->offset]);
-			return 0;
-		}
-		if (r == -EBADMSG || r == -EIO)
-			r = read_batch(seg, c->span.meta_pos, &b);
+		r = read_cached(seg, &span, offset, ret);
+		if (r != -EBADMSG && r != -EIO)
+			return r;
+		r = read_batch(seg, span.meta_pos, &b);
 	}
 	/* An ordinary read shows whether the log or the index is wrong. */
 	if (r == -EBADMSG)

@@ -95,8 +95,8 @@ static bool has_name(const struct record *rec, struct record_key name)
 	uint8_t room[KEY_NAME_MAX];
 
 	return rec->key_len != RECORD_NULL &&
-	       !record_key_compare(key_name_of((struct record_key){ rec->key, rec->key_len }, room),
-				   name);
+	       !key_name_compare(key_name_of((struct record_key){ rec->key, rec->key_len }, room),
+				 name);
 }
 
 static int read_span(const struct source *s, uint32_t number, uint8_t ret[KEY_SPAN_LEN])
@@ -150,7 +150,7 @@ static int search_source(struct source s, const struct lookup *l)
 		if (r < 0)
 			return r;
 		if (!r || e.offset < s.from || e.offset >= s.stop ||
-		    record_key_compare(e.name, l->name))
+		    key_name_compare(e.name, l->name))
 			return check_known(&s, from, stop) ?: -ENODATA;
 		r = l->is_backward ? check_known(&s, e.offset + 1, stop)
 				   : check_known(&s, from, e.offset);
@@ -201,7 +201,7 @@ static int next_name(struct key_index *x, struct lookup *l, bool is_inclusive)
 
 		if (r < 0)
 			return r;
-		order = !r ? 1 : lowest.data ? record_key_compare(e.name, lowest) : -1;
+		order = !r ? 1 : lowest.data ? key_name_compare(e.name, lowest) : -1;
 		if (order <= 0)
 			l->stop = s.stop;
 		if (order < 0)
@@ -236,7 +236,7 @@ static int list(struct key_index *x, struct lookup l)
 {
 	const struct key_listing *at = l.listing;
 	const int64_t stop = l.stop;
-	bool is_inclusive = !at->has_after || record_key_compare(at->after, at->prefix) < 0;
+	bool is_inclusive = !at->has_after || key_name_compare(at->after, at->prefix) < 0;
 	const uint64_t work_max = x->plog->cache->work + key_pool_of(x)->slice_work;
 
 	l.name = is_inclusive ? at->prefix : at->after;

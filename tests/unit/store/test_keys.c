@@ -365,6 +365,22 @@ static void test_one_record_costs_less_than_its_batch(void **state)
 	}
 }
 
+static void test_a_listing_reads_each_span_once(void **state)
+{
+	struct key_listing l = { .wants_records = true, .end = INT64_MAX };
+	struct fixture *f = *state;
+	struct plog *p = start(f);
+	struct key_listed got;
+	uint64_t work;
+
+	/* The keys are little-endian, so neighbors in the listing are in different spans. */
+	put(f, p, 0, BATCH_MAX, BATCH_MAX, BARE);
+	work = plog_work(p);
+	for (unsigned i = 0; i < BATCH_MAX; i++)
+		assert_int_equal(list(f, p, &l, &got), 0);
+	assert_true(plog_work(p) - work < 10 * (uint64_t)BATCH_MAX);
+}
+
 static void test_a_frequent_key_reads_in_linear_time(void **state)
 {
 	struct fixture *f = *state;
@@ -458,7 +474,7 @@ static void test_corruption_anywhere_in_the_file_is_repaired(void **state)
 			continue;
 		simdisk_flip(f->sim, run_path(p, 0), pos, 4);
 		key_index_free(p);
-		store_key_pool(f->s)->scratch->records.seed = 0;
+		key_record_forget(store_key_pool(f->s)->scratch);
 		batch_cache_trim(p->cache);
 		assert_int_equal(last(f, p, 7), 7);
 		assert_int_equal(store_key_pool(f->s)->discard_cnt, cnt + 1);
@@ -672,6 +688,7 @@ int main(void)
 		CASE(test_lookups_do_not_wait_after_compaction),
 		CASE(test_deleted_records_leave_the_index),
 		CASE(test_one_record_costs_less_than_its_batch),
+		CASE(test_a_listing_reads_each_span_once),
 		CASE(test_a_frequent_key_reads_in_linear_time),
 		CASE(test_many_partitions_share_one_bound),
 		CASE(test_a_follower_indexes_imports_and_truncations),
