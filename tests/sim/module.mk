@@ -9,6 +9,7 @@ cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c
 cluster_TESTS += tests/sim/conditional.c tests/sim/keys.c tests/sim/erasure.c
 cluster_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c
 cluster_TESTS += tests/sim/groups/lost_input.c tests/sim/letters.c
+cluster_TESTS += tests/sim/key_listing.c
 sim_TESTS += $(cluster_TESTS)
 # The cluster tests that run simulated programs.
 simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_once.c \
@@ -16,6 +17,7 @@ simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_
 	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
 	mixed/mixed.c)
 simprograms_TESTS += tests/sim/conditional.c tests/sim/keys.c tests/sim/groups/lost_input.c
+simprograms_TESTS += tests/sim/key_listing.c
 simprograms_TESTS += tests/sim/erasure.c
 simprograms_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c tests/sim/letters.c
 
