@@ -54,11 +54,9 @@ $(HAPROXY): | setup-test
 		libopentracing-c-wrapper0 libopentracing1
 	@for package in build/haproxy/*.deb; do dpkg-deb -x $$package build/haproxy; done
 
-NATS_SERVER := build/nats/usr/sbin/nats-server
-$(NATS_SERVER): | setup-test
-	@rm -rf build/nats && mkdir -p build/nats
-	@cd build/nats && apt-get -qq -o APT::Sandbox::User=root download nats-server
-	@dpkg-deb -x build/nats/nats-server_*.deb build/nats
+NATS_SERVER := build/nats/nats-server
+$(NATS_SERVER):
+	@GOBIN=$(CURDIR)/build/nats go install github.com/nats-io/nats-server/v2@v2.15.4
 
 DURABLE_STREAMS := build/durable-streams/bin/durable-streams-server
 $(DURABLE_STREAMS):

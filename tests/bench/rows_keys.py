@@ -1,5 +1,5 @@
-"""Reads by key in ten million records of 100 B, next to NATS JetStream with a subject for each key.
-See kafka_client/keys.go. The variable NATS can name another nats-server than Debian's."""
+"""Reads by key in ten million records of 100 B, next to the key-value store of NATS.
+See kafka_client/keys.go. The variable NATS can name another nats-server."""
 import contextlib
 import functools
 import json
@@ -16,8 +16,9 @@ from rows_queue import MILLION, broker, free_port, wait_listening, write
 from rows_scaling import touch_memory
 from sides import READY_LIMIT_S, Failed, die_with_parent
 
-NATS = os.environ.get("NATS") or "build/nats/usr/sbin/nats-server"
+NATS = os.environ.get("NATS") or "build/nats/nats-server"
 FOLLOWERS = 10000
+SEGMENT_KEYS = 20
 PAGE_CACHE = 2 << 30
 BUDGET_KIB = 256 << 10
 
@@ -64,6 +65,21 @@ def nats(bench):
             server.kill()
 
 
+def absent(bench, segment_cnt):
+    """Each write fills a segment."""
+    with broker(bench) as mount:
+        write(f"{mount.dir}/cluster/control",
+              b"create keyed key.index=true num.partitions=1 segment.bytes=1024 sync=false\n")
+        with open(f"{mount.dir}/topics/keyed/0.json", "ab", buffering=0) as file:
+            for first in range(0, segment_cnt * SEGMENT_KEYS, SEGMENT_KEYS):
+                file.write(b"".join(b'{"key":"site%d.dev%d","value":"%060d"}\n'
+                                    % (*divmod(i, 1000), i)
+                                    for i in range(first, first + SEGMENT_KEYS)))
+        os.sync()
+        return client(bench, "-mount", mount.dir, "-key-count", segment_cnt * SEGMENT_KEYS,
+                      "key_absent")
+
+
 def waiting_cnt(mount):
     metrics = pathlib.Path(mount.dir, "metrics").read_text()
     return int(re.search(r"^topicfs_requests_parked (\d+)", metrics, re.MULTILINE)[1])
@@ -108,11 +124,21 @@ def rows(bench):
                                   "NATS": lambda: nats(bench)}, [
             Metric("a million keys: memory", "rss", "KiB", under="NATS", most=0.25),
             Metric("a million keys: ten records through the mount", "all", "ns", limit=1e6),
-            Metric("a million keys: latest value over HTTP", "latest", "ns", under="NATS"),
+            Metric("a million keys: latest value over HTTP", "latest", "ns", under="NATS",
+                   most=1.5),
+            Metric("a million keys: list them", "list", "/s", under="NATS", least=2),
+            Metric("a million keys: the values of a prefix with 1,000", "prefix_rate", "/s",
+                   under="NATS", least=2),
+            Metric("ten million keys: the values of that prefix", "prefix", "ns", over="10M keys",
+                   under="topicfs", most=2),
             Metric("ten million keys: memory", "rss", "KiB", over="10M keys", under="topicfs",
                    limit=BUDGET_KIB),
             Metric("ten million keys: latest value through the mount", "value", "ns",
                    over="10M keys", under="topicfs", most=2)], rounds=1),
+        Row("keys-absent", "keys", {"topicfs": lambda: absent(bench, 10000),
+                                    "100 segments": lambda: absent(bench, 100)}, [
+            Metric("an absent key with 10,000 segments", "absent", "ns", under="100 segments",
+                   most=3)], rounds=1),
         Row("keys-wake", "keys", {"topicfs": lambda: wake(bench, FOLLOWERS),
                                   "alone": lambda: wake(bench, 0)}, [
             Metric("append to a key's reader, among 10,000 others", "p50", "ns", under="alone",

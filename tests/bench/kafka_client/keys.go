@@ -1,5 +1,5 @@
 // The workloads of rows_keys.py. Record i has the key i modulo -key-count, so a key's records lie
-// far apart, in different batches.
+// far apart, in different batches. A site has a thousand keys, which share a prefix.
 package main
 
 import (
@@ -28,10 +28,30 @@ var (
 	keyServer    = flag.String("key-server", "", "the address of NATS or of the HTTP gateway")
 )
 
-const keyedValueSize = 100
+const (
+	keyedValueSize = 100
+	siteKeys       = 1000
+)
 
 func keyOf(i int) []byte {
-	return strconv.AppendInt(append(make([]byte, 0, 16), "key-"...), int64(i%*keyCount), 10)
+	i %= *keyCount
+	key := strconv.AppendInt(append(make([]byte, 0, 24), "site"...), int64(i/siteKeys), 10)
+	return strconv.AppendInt(append(key, ".dev"...), int64(i%siteKeys), 10)
+}
+
+func siteOf(key []byte) []byte {
+	return key[:bytes.IndexByte(key, '.')+1]
+}
+
+// timeListings stores the rates of listing all keys and of reading the values of one site.
+func timeListings(listAll func() int, readSite func(prefix []byte) int) {
+	start := time.Now()
+	if count := listAll(); count != *keyCount {
+		must(fmt.Errorf("the listing has %d keys", count))
+	}
+	results["list"] = float64(*keyCount) / time.Since(start).Seconds()
+	timeKeys("prefix", func(key []byte) bool { return readSite(siteOf(key)) == siteKeys })
+	results["prefix_rate"] = siteKeys * 1e9 / results["prefix"]
 }
 
 func keyFill(codec kgo.CompressionCodec) {
@@ -99,6 +119,37 @@ func keyRead(string) {
 		must(err)
 		return response.StatusCode == http.StatusOK && bytes.Contains(body, key)
 	})
+	var lines bytes.Buffer
+	timeListings(listKeyDirectory, func(prefix []byte) int {
+		file, err := os.Open(fmt.Sprintf("%s/topics/keyed/keys/%%%s%%/values.json", *mount, prefix))
+		must(err)
+		defer file.Close()
+		lines.Reset()
+		_, err = lines.ReadFrom(file)
+		must(err)
+		return bytes.Count(lines.Bytes(), []byte("\n"))
+	})
+}
+
+func listKeyDirectory() (count int) {
+	dir, err := os.Open(*mount + "/topics/keyed/keys")
+	must(err)
+	defer dir.Close()
+	for {
+		names, err := dir.Readdirnames(4096)
+		if err == io.EOF {
+			return count
+		}
+		must(err)
+		count += len(names)
+	}
+}
+
+// keyAbsent looks up keys that sort among the existing ones.
+func keyAbsent(string) {
+	timeKeys("absent", func(key []byte) bool {
+		return syscall.Access(fmt.Sprintf("%s/topics/keyed/keys/%sx/value", *mount, key), 0) == syscall.ENOENT
+	})
 }
 
 // keyFollow keeps a blocked read of each key until its standard input ends.
@@ -113,8 +164,8 @@ func keyFollow(string) {
 
 type natsConnection struct{ *bufio.ReadWriter }
 
-func (c natsConnection) request(subject string, body []byte) []byte {
-	fmt.Fprintf(c, "PUB %s reply %d\r\n%s\r\n", subject, len(body), body)
+// next returns the next message, and its subject for a reply, if it has one.
+func (c natsConnection) next() (message []byte, replyTo string) {
 	for {
 		must(c.Flush())
 		line, err := c.ReadString('\n')
@@ -127,10 +178,45 @@ func (c natsConnection) request(subject string, body []byte) []byte {
 		case "MSG", "HMSG":
 			size, err := strconv.Atoi(words[len(words)-1])
 			must(err)
-			reply := make([]byte, size+2)
-			_, err = io.ReadFull(c, reply)
+			message = make([]byte, size+2)
+			_, err = io.ReadFull(c, message)
 			must(err)
-			return reply
+			if strings.HasPrefix(words[3], "$JS.") {
+				replyTo = words[3]
+			}
+			return message, replyTo
+		}
+	}
+}
+
+func (c natsConnection) request(subject string, body []byte) []byte {
+	fmt.Fprintf(c, "PUB %s reply %d\r\n%s\r\n", subject, len(body), body)
+	reply, _ := c.next()
+	return reply
+}
+
+// latestValues counts the matching keys with the consumer that the NATS client uses for ListKeys and
+// Watch. The subject for acknowledging a message ends with the number of those that follow it.
+func (c natsConnection) latestValues(filter string, headersOnly bool) (count int) {
+	name := fmt.Sprint("c", rand.Int())
+	config := fmt.Sprintf(`{"stream_name":"KV_keyed","config":{"name":%q,"deliver_subject":"reply",`+
+		`"deliver_policy":"last_per_subject","filter_subject":"$KV.keyed.%s","headers_only":%t,`+
+		`"ack_policy":"none","max_deliver":1,"flow_control":true,"idle_heartbeat":5000000000,`+
+		`"num_replicas":1,"mem_storage":true}}`, name, filter, headersOnly)
+	fmt.Fprintf(c, "PUB $JS.API.CONSUMER.CREATE.KV_keyed.%s reply %d\r\n%s\r\n", name, len(config), config)
+	for {
+		message, replyTo := c.next()
+		switch {
+		case strings.HasPrefix(replyTo, "$JS.FC."):
+			fmt.Fprintf(c, "PUB %s 0\r\n\r\n", replyTo)
+		case replyTo != "":
+			count++
+			if strings.HasSuffix(replyTo, ".0") {
+				fmt.Fprintf(c, "PUB $JS.API.CONSUMER.DELETE.KV_keyed.%s unheard 0\r\n\r\n", name)
+				return count
+			}
+		case bytes.Contains(message, []byte(`"error"`)):
+			must(fmt.Errorf("NATS: %s", message))
 		}
 	}
 }
@@ -143,14 +229,15 @@ func connectNats() natsConnection {
 	return c
 }
 
-// natsFill uses a stream on disk, with a subject for each key. Every thousandth record is
-// acknowledged, and its sequence number shows that none before it was dropped.
+// natsFill creates a key-value bucket on disk that keeps each key's history. Every thousandth record
+// is acknowledged, and its sequence number shows that none before it was dropped.
 func natsFill(string) {
 	c, values := connectNats(), newValues(keyedValueSize, 4096)
-	c.request("$JS.API.STREAM.CREATE.keyed",
-		[]byte(`{"name":"keyed","subjects":["k.*"],"storage":"file","allow_direct":true}`))
+	c.request("$JS.API.STREAM.CREATE.KV_keyed",
+		[]byte(`{"name":"KV_keyed","subjects":["$KV.keyed.>"],"storage":"file","allow_direct":true,`+
+			`"max_msgs_per_subject":64,"discard":"new","allow_rollup_hdrs":true,"deny_delete":true}`))
 	for i := 1; i <= *keyedRecords; i++ {
-		subject, value := "k."+string(keyOf(i)), values[i%len(values)]
+		subject, value := "$KV.keyed."+string(keyOf(i)), values[i%len(values)]
 		if i%1000 != 0 {
 			fmt.Fprintf(c, "PUB %s %d\r\n%s\r\n", subject, len(value), value)
 		} else if reply := c.request(subject, value); !bytes.Contains(reply, fmt.Appendf(nil, `"seq":%d}`, i)) {
@@ -162,6 +249,8 @@ func natsFill(string) {
 func natsRead(string) {
 	c := connectNats()
 	timeKeys("latest", func(key []byte) bool {
-		return bytes.Contains(c.request("$JS.API.DIRECT.GET.keyed.k."+string(key), nil), key)
+		return bytes.Contains(c.request("$JS.API.DIRECT.GET.KV_keyed.$KV.keyed."+string(key), nil), key)
 	})
+	timeListings(func() int { return c.latestValues(">", true) },
+		func(prefix []byte) int { return c.latestValues(string(prefix)+"*", false) })
 }

@@ -266,6 +266,7 @@ func main() {
 		{"key_fill_plain", func(string) { keyFill(kgo.NoCompression()) }},
 		{"key_fill_zstd", func(string) { keyFill(kgo.ZstdCompression()) }},
 		{"key_read", keyRead},
+		{"key_absent", keyAbsent},
 		{"key_follow", keyFollow},
 		{"nats_fill", natsFill},
 		{"nats_read", natsRead},
