@@ -69,14 +69,15 @@ void word_put(struct word w, struct buf *out)
 static bool is_list(struct word name)
 {
 	return word_is(name, "replicas") || word_is(name, "isr") || word_is(name, "elr") ||
-	       word_is(name, "unordered");
+	       word_is(name, "unordered") || word_is(name, "erasing_on");
 }
 
 /* A topic, rack, link, key or identity may look like a number. */
 static bool is_text(struct word name)
 {
 	return word_is(name, "topic") || word_is(name, "rack") || word_is(name, "mirror") ||
-	       word_is(name, "unordered") || word_is(name, "topic_instance");
+	       word_is(name, "unordered") || word_is(name, "topic_instance") ||
+	       word_is(name, "erasing_on");
 }
 
 static void put_scalar(struct word name, struct word w, struct buf *out)

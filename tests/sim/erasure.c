@@ -4,10 +4,12 @@
  *   - After an erasure has succeeded, its mount shows no earlier value of the key. Neither does a
  *     broker that has started since then.
  *   - Once no erasure is pending, no file of any broker has such a value.
+ *   - The listing of the values then agrees with a scan of the partition.
  *   - Every other acknowledged record is stored exactly once, and all mounts show the same.
  *
  *   erasure 1 SEED      prints the history of that seed
  */
+#include "lib/base/word_parse.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/faults/simfaults.h"
 #include "tests/sim/lib/simerasure.h"
@@ -178,6 +180,29 @@ static void check_mount(struct program *p, unsigned mount, struct buf *data)
 		MUST(p, cnts[i] || !model->values[i].is_written || model->values[i].is_at_risk);
 }
 
+/* The listing has the last record of each key in the scan, unless that is a tombstone. */
+static void check_listing(struct program *p, unsigned mount, struct word scan)
+{
+	static const char field[] = "\"key\":\"";
+	const struct value *last[KEYS] = {};
+	struct buf listing = {};
+	struct word text;
+
+	while (scan.len) {
+		struct word line = word_take_item(&scan, '\n');
+		const char *key = memmem(line.text, line.len, field, strlen(field));
+
+		if (key)
+			last[(unsigned)(key[strlen(field)] - '0') % KEYS] = next_value(&line);
+	}
+	MUST(p, !script_cat(p, mount, NODE_TOPICS, TOPIC "/keys/%%/values.json", &listing));
+	text = word_of_buf(&listing);
+	for (unsigned key = 0; key < KEYS; key++)
+		MUST(p, !last[key] || next_value(&text) == last[key]);
+	MUST(p, !next_value(&text));
+	buf_fini(&listing);
+}
+
 static void run(struct program *p)
 {
 	struct simcluster *c = p->c;
@@ -201,6 +226,7 @@ static void run(struct program *p)
 	for (unsigned i = 0; i < c->cnt; i++) {
 		simerasure_each_file(c, i, check_file, c);
 		check_mount(p, i, i ? &other : &first);
+		check_listing(p, i, word_of_buf(&first));
 		MUST(p, !i || !word_compare(word_of_buf(&first), word_of_buf(&other)));
 	}
 	buf_fini(&first);

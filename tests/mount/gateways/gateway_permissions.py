@@ -183,6 +183,7 @@ ROUTES: dict[str, tuple[str, str, object]] = {
     "GET topics/*/values": ("r", "t", None),
     "GET topics/*/keys/*/messages": ("r", "t k", None),
     "POST topics/*/keys/*/messages": ("w", "t k", {"value": "x"}),
+    "DELETE topics/*/keys/*/messages": ("w", "t k", None),
     "GET topics/*/producers/*": ("r", "t p", None),
     "PATCH topics/*/producers/*": ("w", "t p", "x\n"),
     "GET topics/*/consumers": ("r", "t", None),

@@ -109,6 +109,9 @@ def check(site: Site, via: Node) -> None:
     check_kafka(site.ports[1])
     if down:
         wait_until(lambda: site[1].status("t")[0]["erasing_on"] == "3", 90)
+        with Web(mount=via.mnt) as web:
+            partition = web.get("topics/t").json["partitions"][0]
+        assert_eq((1, ["3"]), (partition["erasing"], partition["erasing_on"]))
         assert_eq([], leftovers(site[1].data, site[2].data))
         down.start()
         down.wait_ready()
