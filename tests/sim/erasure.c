@@ -6,6 +6,7 @@
  *   - Once no erasure is pending, no file of any broker has such a value.
  *   - The listing of the values then agrees with a scan of the partition.
  *   - Every other acknowledged record is stored exactly once, and all mounts show the same.
+ *     With compaction, which odd seeds have, a key keeps at least one value.
  *
  *   erasure 1 SEED      prints the history of that seed
  */
@@ -24,6 +25,8 @@
 #define KEYS 6U
 #define VALUES_MAX 8192U
 #define FAULTS_US 5000000
+#define CREATE "create " TOPIC " key.index=true segment.bytes=2048"
+#define COMPACT " cleanup.policy=compact min.cleanable.dirty.ratio=0"
 #define PREFIX "value#"
 
 struct value {
@@ -39,7 +42,7 @@ static struct model {
 	struct value values[VALUES_MAX];
 	unsigned value_cnt, client_cnt;
 	bool is_erasing[KEYS]; /* after an error, the erasure can take effect at any time */
-	bool clients_stop;
+	bool clients_stop, is_compacted;
 } *model;
 
 /* Returns the next value in the text, or NULL. */
@@ -69,7 +72,7 @@ static void write_batch(struct program *p)
 	for (; model->value_cnt < first + cnt; model->value_cnt++) {
 		struct value *v = &model->values[model->value_cnt];
 
-		v->key = (unsigned)program_rnd(p, KEYS);
+		v->key = (unsigned)program_rnd(p, KEYS - model->is_compacted);
 		v->is_at_risk = model->is_erasing[v->key];
 		if (v->key < KEYS - 1)
 			buf_printf(&text, "{\"key\":\"%u\",", v->key);
@@ -170,14 +173,18 @@ static void check_file(void *c, const char *path, struct word contents)
 static void check_mount(struct program *p, unsigned mount, struct buf *data)
 {
 	uint8_t cnts[VALUES_MAX] = {};
+	bool has_value[KEYS] = {};
 	const struct value *v;
 	struct word text;
 
 	MUST(p, !script_cat(p, mount, NODE_TOPICS, TOPIC "/0@0..json", data));
-	for (text = word_of_buf(data); (v = next_value(&text));)
+	for (text = word_of_buf(data); (v = next_value(&text));) {
 		MUST(p, !v->is_erased && !cnts[v - model->values]++);
-	for (unsigned i = 0; i < model->value_cnt; i++)
-		MUST(p, cnts[i] || !model->values[i].is_written || model->values[i].is_at_risk);
+		has_value[v->key] = true;
+	}
+	for (v = model->values; v < model->values + model->value_cnt; v++)
+		MUST(p, cnts[v - model->values] || !v->is_written || v->is_at_risk ||
+				(model->is_compacted && has_value[v->key]));
 }
 
 /* The listing has the last record of each key in the scan, unless that is a tombstone. */
@@ -209,7 +216,7 @@ static void run(struct program *p)
 	struct buf first = {}, other = {};
 
 	MUST(p, !program_administer(p, "control",
-				    "create " TOPIC " key.index=true segment.bytes=2048\n"));
+				    model->is_compacted ? CREATE COMPACT "\n" : CREATE "\n"));
 	if (program_rnd(p, 2))
 		simnet_set_faults(c->fleet.net, &(struct simnet_faults){ .lose = 200,
 									 .overtake = 200,
@@ -227,7 +234,8 @@ static void run(struct program *p)
 		simerasure_each_file(c, i, check_file, c);
 		check_mount(p, i, i ? &other : &first);
 		check_listing(p, i, word_of_buf(&first));
-		MUST(p, !i || !word_compare(word_of_buf(&first), word_of_buf(&other)));
+		MUST(p, !i || model->is_compacted ||
+				!word_compare(word_of_buf(&first), word_of_buf(&other)));
 	}
 	buf_fini(&first);
 	buf_fini(&other);
@@ -244,8 +252,13 @@ static void run_seed(uint64_t seed)
 	/* With five brokers, two mounts have no replica. */
 	simcluster_init(c, seed, seed % 3 ? 3 : 5, prints);
 	c->has_own_topics = true;
+	model->is_compacted = seed % 2;
 	for (unsigned i = 0; i < c->cnt; i++) {
 		c->fleet.v[i].options.config.session_timeout_ms = SCRIPT_SESSION_MS;
+		if (model->is_compacted) {
+			c->fleet.v[i].options.config.request_timeout_ms = 1500;
+			c->fleet.v[i].options.config.clean_check_ms = 100;
+		}
 		simcluster_start(c, i);
 	}
 	simcluster_must(c, simcluster_are_mounted, "a broker does not start");
