@@ -61,6 +61,9 @@ static mode_t topic_mode(const struct where *w)
 		return S_IFREG | (bits & 0444) | (bits & 0200);
 	case NODE_STATUS:
 		return S_IFREG | (bits & 0444);
+	case NODE_REDRIVE:
+		/* A redrive reads this topic, and writes to others. */
+		return S_IFREG | (bits & 0444) | (bits & 0444) >> 1;
 	default:
 		return S_IFREG | (bits & 0666);
 	}

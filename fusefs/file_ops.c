@@ -66,6 +66,8 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 	case NODE_OFFSET:
 	case NODE_GROUP_KAFKA:
 		return &group_control_ops;
+	case NODE_REDRIVE:
+		return &redrive_file_ops;
 	case NODE_GROUP_CONFIG:
 		return &group_config_ops;
 	case NODE_TRANSACTION_CONTROL:

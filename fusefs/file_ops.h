@@ -113,6 +113,7 @@ extern const struct file_ops access_file_ops;			  /* write/access_file.c */
 extern const struct file_ops verifiers_file_ops;		  /* read/verifiers.c */
 extern const struct file_ops schema_file_ops, subject_config_ops; /* write/schema_file.c */
 extern const struct file_ops group_control_ops, group_config_ops; /* groups/group_files.c */
+extern const struct file_ops redrive_file_ops;			  /* groups/redrive_file.c */
 extern const struct file_ops join_file_ops;			  /* groups/join.c */
 extern const struct file_ops stream_file_ops;			  /* groups/member.c */
 extern const struct file_ops worker_file_ops;			  /* groups/worker.c */

@@ -64,8 +64,8 @@ fusefs/keys_CHECKS := key_*
 # The files below groups/ in the mount.
 FOLDERS += fusefs/groups
 fusefs/groups_SRC := group_files.c group_names.c join.c member.c member_lines.c member_span.c \
-	member_state.c member_window.c peek.c stream_commit.c stream_end.c stream_name.c worker.c \
-	worker_render.c worker_roaming.c
+	member_state.c member_window.c peek.c redrive_file.c stream_commit.c stream_end.c \
+	stream_name.c worker.c worker_render.c worker_roaming.c
 fusefs/groups_TESTS := test_stream_name.c
 fusefs/groups_USES := $(fusefs_BELOW) fusefs lib/protocol
 fusefs/groups_CHECKS := group_streams queue_streams group_away group_batches \

@@ -108,6 +108,7 @@ enum node_kind {
 	NODE_SETTINGS,	 /* a fixed file */
 	NODE_GROUP_LIST, /* the two files of lib/protocol/group_list.h */
 	NODE_GROUP_SHARDS,
+	NODE_REDRIVE, /* topics/T/redrive */
 };
 static_assert(NODE_DIR_END <= NODE_DATA, "directories and files have separate kinds");
 

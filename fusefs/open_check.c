@@ -1,6 +1,7 @@
 /*
  * Decides whether each kind of file can be opened for reading and for writing.
  */
+#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/keys/key_writer.h"
@@ -21,7 +22,7 @@ bool node_is_control(enum node_kind kind)
 	       kind == NODE_RECEIVE || kind == NODE_TRANSACTION_CONTROL ||
 	       kind == NODE_TRANSACTION_GROUP || kind == NODE_SCHEMA ||
 	       kind == NODE_SUBJECT_CONFIG || group_is_control(kind) || node_is_access(kind) ||
-	       kind == NODE_LINK_CONFIG || kind == NODE_LINK_CONTROL;
+	       kind == NODE_LINK_CONFIG || kind == NODE_LINK_CONTROL || kind == NODE_REDRIVE;
 }
 
 static bool is_all_mirrored(const struct be_topic *t)
@@ -95,5 +96,7 @@ int open_check(const struct fs *fs, const struct where *w, int flags, const char
 		*ret_why = "this key is not a valid file name: write the record to all.json";
 		return -ENOENT;
 	}
+	if (w->kind == NODE_REDRIVE)
+		return be_redrive_check(fs->host, w->topic, ret_why);
 	return writes && where_is_value(w) ? key_writer_check_open(fs, w, flags, ret_why) : 0;
 }

@@ -89,6 +89,8 @@ static int new_file(struct fs *fs, const struct where *dir, const char *name, ui
 		w.kind = NODE_CONFIG;
 	else if (!strcmp(name, "status"))
 		w.kind = NODE_STATUS;
+	else if (!strcmp(name, "redrive"))
+		w.kind = NODE_REDRIVE;
 	if (w.kind != NODE_NONE)
 		return node_new(fs, &w, NULL, name, ret_id);
 	if (view_parse(name, &view) ||

@@ -145,7 +145,7 @@ static bool has_ends(const struct where *w, const struct be_topic **ret_topic)
 {
 	*ret_topic = w->group ? NULL : w->topic;
 	return w->kind == NODE_DATA || w->kind == NODE_STATUS || w->kind == NODE_PARTITIONS ||
-	       w->kind == NODE_CONTROL || w->group;
+	       w->kind == NODE_CONTROL || w->kind == NODE_REDRIVE || w->group;
 }
 
 /* The status files, the group directory that the path to a group's status files crosses, and
@@ -154,7 +154,8 @@ static bool is_status(enum node_kind kind)
 {
 	return kind == NODE_STATUS || kind == NODE_PARTITIONS || kind == NODE_GROUP ||
 	       kind == NODE_LAG || kind == NODE_STATE || kind == NODE_GROUP_CONFIG ||
-	       kind == NODE_GROUP_KAFKA || kind == NODE_GROUP_LIST || kind == NODE_CONTROL;
+	       kind == NODE_GROUP_KAFKA || kind == NODE_GROUP_LIST || kind == NODE_CONTROL ||
+	       kind == NODE_REDRIVE;
 }
 
 static bool awaits_barrier(struct fs_req *req, const struct be_topic *topic, bool only_online)

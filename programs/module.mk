@@ -40,8 +40,8 @@ FOLDERS += programs/http
 programs/http_SRC := admission.c append.c asset.c cluster.c committed.c conns.c consume.c \
 	encoding.c event_id.c feed.c follow.c group.c group_change.c group_list.c \
 	broadcast.c follow_events.c tail.c lane.c repeat.c wire.c guard.c key.c \
-	member.c message.c offsets.c once.c operations.c producer.c publish.c queue.c route.c \
-	server.c settings.c topic.c files.c trash_calls.c upgrade.c values.c
+	member.c message.c offsets.c once.c operations.c producer.c publish.c queue.c redrive.c \
+	route.c server.c settings.c topic.c files.c trash_calls.c upgrade.c values.c
 programs/http_USES := lib/record programs/client programs/security programs/http/filter \
 	lib/net/address.h lib/io/thread.h \
 	lib/io/bundle.h raft/metadata/topic_config.h programs/mirror/core/link_settings.h \

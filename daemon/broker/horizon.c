@@ -29,8 +29,10 @@ struct horizon {
 
 static int64_t oldest_of_groups(struct host *host, uint32_t shard)
 {
-	return MIN(transactions_oldest_commit_ms(host->transactions, shard),
-		   coordinator_oldest_letter_ms(host->groups, shard));
+	const int64_t letter_ms = MIN(coordinator_oldest_letter_ms(host->groups, shard),
+				      coordinator_oldest_redrive_ms(host->groups, shard));
+
+	return MIN(transactions_oldest_commit_ms(host->transactions, shard), letter_ms);
 }
 
 static const struct kind_ops {

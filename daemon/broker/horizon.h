@@ -20,7 +20,7 @@
 #include "daemon/core/host.h"
 
 enum horizon_kind {
-	HORIZON_GROUPS,	   /* transactions and dead letters */
+	HORIZON_GROUPS,	   /* transactions, dead letters and redrives */
 	HORIZON_PRODUCERS, /* JSON producers */
 	HORIZON_KIND_CNT,
 };

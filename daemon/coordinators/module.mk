@@ -5,7 +5,7 @@ daemon/coordinators/commit_USES := replication
 daemon/coordinators/commit_CHECKS := kafka_transaction_corrupt tier_rules model_commit \
 	transaction_rules commit_rules steps
 
-# The group coordinator: offsets, members and dead letters.
+# The group coordinator: offsets, members, dead letters and their redrives.
 FOLDERS += daemon/coordinators/groups
 daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
 	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_holds.c \
@@ -19,15 +19,17 @@ daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator
 	coordinator_backlog.c \
 	coordinator_expiry.c coordinator_retain.c \
 	coordinator_age.c coordinator_problems.c coordinator_watch.c \
-	coordinator_who.c coordinator_lag.c
+	coordinator_who.c coordinator_lag.c \
+	redrive_command.c redrive_job.c redrive_state.c redrive_step.c redrive_target.c
 daemon/coordinators/groups_USES := daemon/coordinators/commit lib/record daemon/coordinators/core \
 	raft/metadata replication/part.h replication/part_cursor.h replication/part_import.h \
-	daemon/core lib/protocol
+	replication/record_check.h daemon/core lib/protocol
 daemon/coordinators/groups_CHECKS := commit_rules sweep_groups damage_groups resumed_members \
 	group_users kafka_commit_order members acl_copies cluster group_access group_grown \
 	group_join group_letters group_letters_refused group_reset group_seek_many group_streams \
 	group_unseen kafka_offsets_topic kafka_rolling known mirror_offsets queue_dlq_tiered \
-	queue_workers round_budget rude steps transaction_shards group_rules transaction_rules
+	queue_workers round_budget rude steps transaction_shards group_rules transaction_rules \
+	redrive_rules redrive
 
 # Work queues: leases, acknowledgments and their stored state.
 FOLDERS += daemon/coordinators/queues

@@ -33,6 +33,8 @@ MUST_CHECK int remote_new(struct fs *fs);
 void remote_free(struct fs *fs);
 /* Whether this broker is in a cluster and is not the group's coordinator. */
 bool remote_is_away(const struct fs *fs, const struct be_group *g);
+/* The same for the coordinator that serves an open file. */
+bool remote_file_is_away(const struct fs *fs, const struct handle *h);
 /* Whether this kind is a status file whose text and size come from the coordinator. */
 bool remote_is_text(enum node_kind kind);
 /*

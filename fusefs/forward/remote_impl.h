@@ -101,7 +101,7 @@ struct remote *remote_at(const struct fs *fs, uint32_t idx);
 /* The connection of that session, or NULL. */
 struct remote *remote_of_session(const struct fs *fs, uint64_t session);
 struct remote_key remote_key(const struct where *w);
-struct remote_key remote_file_key(const struct handle *h);
+struct remote_key remote_file_key(const struct fs *fs, const struct handle *h);
 struct remote *remote_of(const struct fs *fs, struct remote_key key);
 /* Call after a change of the hash. The file must have no requests. */
 void remote_file_route(struct remote_file *f);

@@ -69,7 +69,7 @@ void remote_put_caller(struct buf *b, const struct remote_req *a)
 
 static struct remote_file *remote_file_new(struct fs *fs, struct handle *h, uint32_t flags)
 {
-	struct remote_key key = remote_file_key(h);
+	struct remote_key key = remote_file_key(fs, h);
 	struct remote_file *f = calloc(1, sizeof(*f));
 	char path[PATH_LEN];
 	struct remote *r;
@@ -103,7 +103,7 @@ static void attach(struct fs *fs, struct handle *h, struct remote_file *f)
 	h->has_lost_member = false;
 }
 
-/* The files under groups/ that the coordinator serves. */
+/* The files that the group coordinator serves. */
 static bool is_remote_kind(enum node_kind kind)
 {
 	switch (kind) {
@@ -120,6 +120,7 @@ static bool is_remote_kind(enum node_kind kind)
 	case NODE_LAG:
 	case NODE_GROUP_LIST:
 	case NODE_GROUP_KAFKA:
+	case NODE_REDRIVE:
 		return true;
 	default:
 		return false;
@@ -138,7 +139,7 @@ bool remote_takes(struct fs *fs, struct fs_req *req, struct handle *h)
 		return false;
 	return ((group_is_control(h->kind) || h->kind == NODE_MEMBER) &&
 		remote_adopt_streams(fs, req, h->group)) ||
-	       remote_is_away(fs, h->group);
+	       remote_file_is_away(fs, h);
 }
 
 /* Returns the file's forwarding state. A file that was opened locally is handed over first. req
@@ -556,7 +557,8 @@ static struct remote_req *forward_path(struct fs_req *req, const struct where *d
 bool remote_is_text(enum node_kind kind)
 {
 	return kind == NODE_STATE || kind == NODE_LAG || kind == NODE_MEMBER ||
-	       kind == NODE_OFFSET || kind == NODE_GROUP_KAFKA || kind == NODE_GROUP_LIST;
+	       kind == NODE_OFFSET || kind == NODE_GROUP_KAFKA || kind == NODE_GROUP_LIST ||
+	       kind == NODE_REDRIVE;
 }
 
 static bool reads_status(const struct remote_req *a)
@@ -591,7 +593,7 @@ bool remote_has_size(const struct fs *fs, const struct where *w)
 
 	return is_for_producers(fs, kind) ||
 	       (remote_is_text(kind) && kind != NODE_GROUP_KAFKA && kind != NODE_GROUP_LIST &&
-		remote_is_away(fs, w->group)) ||
+		kind != NODE_REDRIVE && remote_is_away(fs, w->group)) ||
 	       (remote_has_transactions(fs) &&
 		(kind == NODE_TRANSACTION || kind == NODE_TRANSACTION_CONTROL ||
 		 kind == NODE_TRANSACTION_STATE));

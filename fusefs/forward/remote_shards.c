@@ -87,8 +87,11 @@ struct remote_key remote_key(const struct where *w)
 	return (struct remote_key){ REMOTE_FOR_GROUPS, w->group ? w->group->hash : 0 };
 }
 
-struct remote_key remote_file_key(const struct handle *h)
+struct remote_key remote_file_key(const struct fs *fs, const struct handle *h)
 {
+	if (h->kind == NODE_REDRIVE)
+		return (struct remote_key){ REMOTE_FOR_GROUPS,
+					    be_redrive_hash(fs->host, h->topic) };
 	return remote_key(&(struct where){ .kind = h->kind, .topic = h->topic, .group = h->group });
 }
 
@@ -129,10 +132,19 @@ uint32_t remote_node(const struct fs *fs, uint64_t session, bool is_asked)
 					    : be_group_node(fs->host, shard, is_asked);
 }
 
+static bool is_away(const struct fs *fs, uint32_t hash)
+{
+	return be_group_node(fs->host, hash % be_group_shard_cnt(fs->host), false) != fs->be.node;
+}
+
 bool remote_is_away(const struct fs *fs, const struct be_group *g)
 {
-	return fs->remote && be_group_node(fs->host, g ? g->hash % be_group_shard_cnt(fs->host) : 0,
-					   false) != fs->be.node;
+	return fs->remote && is_away(fs, g ? g->hash : 0);
+}
+
+bool remote_file_is_away(const struct fs *fs, const struct handle *h)
+{
+	return fs->remote && is_away(fs, remote_file_key(fs, h).hash);
 }
 
 static void spread(struct remote *first)

@@ -76,7 +76,7 @@ bool group_is_unsafe_to_repeat(enum node_kind kind, const void *text, size_t len
 	if (kind == NODE_ACK)
 		return memmem(text, len, "release", 7) || memmem(text, len, "reject", 6);
 	return kind == NODE_COMMIT || kind == NODE_OFFSET || kind == NODE_SEEK ||
-	       kind == NODE_REJECT;
+	       kind == NODE_REJECT || kind == NODE_REDRIVE;
 }
 
 /* Answers the request when everything that the group has committed is durable. */

@@ -48,6 +48,9 @@ static void choose_ops(const struct where *w, struct target *t)
 	case NODE_SCHEMA:
 		t->read = ACL_READ;
 		break;
+	case NODE_REDRIVE:
+		set_ops(t, ACL_READ, ACL_READ);
+		break;
 	case NODE_TRANSACTION_CONTROL:
 		t->read = ACL_WRITE;
 		break;

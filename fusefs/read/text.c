@@ -152,6 +152,8 @@ static int fill_all(struct fs *fs, const struct where *w, const struct be_caller
 		return buf_err(out);
 	case NODE_GROUP_SHARDS:
 		return be_group_shards(fs->host, c, out);
+	case NODE_REDRIVE:
+		return be_redrive_text(fs->host, w->topic, out, why);
 	case NODE_STATS:
 		return be_stats_print(fs->host, out);
 	case NODE_HEALTH:
@@ -261,7 +263,7 @@ static bool make_due(struct file_read *rd)
 		return false;
 	}
 	/* The process before coordinated the groups. */
-	if (remote_is_text(h->kind) && remote_is_away(rd->fs, h->group)) {
+	if (remote_is_text(h->kind) && remote_file_is_away(rd->fs, h)) {
 		rd->flags = 0;
 		remote_read(rd);
 		return false;
@@ -382,7 +384,8 @@ uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
 	/* Made anew at each look: like the files of /proc, metrics has no size. Nor have others as
 	 * long as logs are to be opened for them. */
 	if (w->kind == NODE_METRICS || w->kind == NODE_USAGE || w->kind == NODE_VERIFIERS ||
-	    w->kind == NODE_GROUP_SHARDS || node_is_gathered(w->kind) || node_is_link_file(w->kind))
+	    w->kind == NODE_GROUP_SHARDS || w->kind == NODE_REDRIVE || node_is_gathered(w->kind) ||
+	    node_is_link_file(w->kind))
 		return 0;
 	buf_init(&text);
 	len = fill(fs, w, &c, &text, &seq, NULL) ? 0 : text.len;

@@ -55,6 +55,7 @@ static enum line_syntax syntax_of(const struct handle *h)
 	case NODE_LINK_CONFIG:
 	case NODE_CONTROL:
 	case NODE_LINK_CONTROL:
+	case NODE_REDRIVE:
 		return LINE_COMMAND;
 	case NODE_JOIN:
 	case NODE_RECEIVE:

@@ -53,6 +53,11 @@ bool call_group_change(struct request *q, struct answer *a);
 bool call_group_delete(struct request *q, struct answer *a);
 bool call_group_seek(struct request *q, struct answer *a);
 
+/* redrive.c */
+bool call_redrive_get(struct request *q, struct answer *a);
+bool call_redrive_start(struct request *q, struct answer *a);
+bool call_redrive_cancel(struct request *q, struct answer *a);
+
 /* queue/queue.c */
 bool call_queue_receive(struct request *q, struct answer *a);
 bool call_queue_ack(struct request *q, struct answer *a);

@@ -6,7 +6,7 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 	schema_text.c segment_head.c sequences.c stream.c texts.c tier.c \
 	quotas.c topic_config.c transaction_record.c unpack.c users.c view.c wire.c \
 	wire_compressed.c mirror_core.c mirror_source.c policy.c health.c report.c key_file.c \
-	websocket.c event_id.c fs_wire.c spool.c key_times.c)
+	websocket.c event_id.c fs_wire.c spool.c key_times.c redrive.c)
 # Individual decoders, listed here because building their whole folders with clang is slow.
 fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c daemon/core/backend/view.c \
 	programs/http/message.c programs/http/filter/filter_match.c \

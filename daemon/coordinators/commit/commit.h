@@ -1,6 +1,6 @@
 /*
  * The commit engine appends records to several partitions exactly once, whatever fails meanwhile.
- * Transactions, dead letters and JSON producers are its *owners*.
+ * Transactions, dead letters, redrives and JSON producers are its *owners*.
  *
  * No log can be written atomically with another one. An owner therefore first stores a *decision*
  * in its state log: a record from which any later coordinator can produce the same batches. The

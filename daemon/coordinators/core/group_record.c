@@ -8,6 +8,7 @@
 /* Of records that have something of a Kafka client's. Older brokers cannot read them. */
 #define KAFKA_VERSION 2
 #define QUEUE_VERSION 3
+#define REDRIVE_VERSION 4
 /* In the place of group_mount.is_socket: the key and the turn follow. */
 #define MOUNT_ROAMS 2U
 #define NO_STRATEGY 0xff
@@ -26,13 +27,16 @@ enum member_flag {
 
 static bool has_partition(enum group_key_type type)
 {
-	return type == GROUP_KEY_OFFSET || type == GROUP_KEY_INTENT || type >= GROUP_KEY_CHUNK;
+	return type == GROUP_KEY_OFFSET || type == GROUP_KEY_INTENT || type == GROUP_KEY_CHUNK ||
+	       type == GROUP_KEY_LETTERS;
 }
 
 static uint8_t key_version(unsigned type)
 {
 	if (type >= GROUP_KEY_QUEUE && type <= GROUP_KEY_LETTERS)
 		return QUEUE_VERSION;
+	if (type == GROUP_KEY_REDRIVE_RUN || type == GROUP_KEY_REDRIVE_STEP)
+		return REDRIVE_VERSION;
 	return type == GROUP_KEY_LABEL ? KAFKA_VERSION : RECORD_VERSION;
 }
 

@@ -26,6 +26,8 @@
  * The keys of a queue have version 3. That of QUEUE has only the group id, that of LETTERS also a
  * topic id and a partition, and that of CHUNK also its i64 base. queue_record.h has their values.
  *
+ * The keys of a redrive have version 4 and only the group id. redrive_record.h has their values.
+ *
  * Decoders check everything before they believe anything: -EBADMSG; another version:
  * -EPROTONOSUPPORT.
  */
@@ -42,6 +44,8 @@ enum group_key_type {
 	GROUP_KEY_QUEUE,
 	GROUP_KEY_CHUNK,
 	GROUP_KEY_LETTERS,
+	GROUP_KEY_REDRIVE_RUN = 16, /* 8 to 15 have the bit GROUP_KEY_OTHER */
+	GROUP_KEY_REDRIVE_STEP,
 };
 #define GROUP_KEY_LEN_MAX 46
 /* Keys whose type has that bit are others': transactions have theirs there in a cluster. */

@@ -3,9 +3,11 @@ FOLDERS += daemon/coordinators/core
 PURE += daemon/coordinators/core
 daemon/coordinators/core_SRC := assign.c assign_flow.c assign_sticky.c group.c group_managed.c \
 	group_members.c group_offsets.c group_record.c group_settle.c group_shares.c group_subs.c \
-	queue.c queue_chunks.c queue_keys.c queue_record.c queue_request.c request.c
+	queue.c queue_chunks.c queue_keys.c queue_record.c queue_request.c redrive_marks.c \
+	redrive_record.c request.c
 daemon/coordinators/core_TESTS := test_assign.c test_assign_sticky.c test_group.c \
-	test_group_members.c test_group_offsets.c test_group_record.c test_queue.c test_request.c
+	test_group_members.c test_group_offsets.c test_group_record.c test_queue.c \
+	test_redrive_marks.c test_request.c
 daemon/coordinators/core_CHECKS := group_shares model_groups model_queue queue_poison \
 	resumed_members
 

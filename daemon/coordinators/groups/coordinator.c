@@ -200,6 +200,7 @@ static void remove_group(struct coordinator *c, struct coord_group *g)
 		c->hooks->on_deleted(g->queue);
 	coord_forget_holds(c, g, true);
 	letters_forget(c, g, false);
+	redrive_forget(g, -ESTALE);
 	g->be.deleted = true;
 	group_on_deleted(g->core);
 	coord_roster_wake(g);
@@ -648,6 +649,7 @@ void coordinator_step(struct coordinator *c)
 			LOG_AT(LOG_WARN, g->be.name, r, "the group's state cannot be written");
 	}
 	letters_step(c);
+	redrives_step(c);
 	coord_chores_step(c);
 }
 
@@ -672,6 +674,8 @@ int coordinator_open(struct host *host, bool clean, const struct queue_hooks *ho
 	hooks->init(c);
 	list_init(&c->unsettled);
 	list_init(&c->letters);
+	list_init(&c->redrive_requests);
+	list_init(&c->redrive_jobs);
 	commit_engine_init(&c->engine, host->parts, &host->timers);
 	list_init(&c->chores);
 	list_init(&c->new_groups);
@@ -712,6 +716,7 @@ void coordinator_free(struct coordinator *c)
 		coord_wait_free(c, LIST_ENTRY(c->new_groups.next, struct coord_wait, link));
 	while (!list_is_empty(&c->rejects))
 		coord_wait_free(c, LIST_ENTRY(c->rejects.next, struct coord_wait, link));
+	redrives_free(c);
 	coord_chores_free(c);
 	c->hooks->fini(c);
 	coord_free_holds(c);

@@ -45,9 +45,10 @@ void coordinator_place(struct coordinator *c);
 uint32_t coordinator_node_of(const struct coordinator *c, const struct be_group *g);
 /* Accepts NULL. */
 uint32_t coordinator_shard_cnt(const struct coordinator *c);
-/* These two are for the shard's horizon (daemon/broker/horizon.h). */
+/* These three are for the shard's horizon (daemon/broker/horizon.h). */
 const struct tenure *coordinator_tenure(struct host *host, uint32_t shard);
 int64_t coordinator_oldest_letter_ms(const struct coordinator *c, uint32_t shard);
+int64_t coordinator_oldest_redrive_ms(const struct coordinator *c, uint32_t shard);
 /* Before the spread: unloads the only shard until the next election or coordinator_resume().
  * Returns the term of its tenure. */
 int64_t coordinator_pause(struct coordinator *c);

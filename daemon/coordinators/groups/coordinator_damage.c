@@ -107,6 +107,8 @@ static void consequence(struct coordinator *c, const struct lost *l, char *ret, 
 		snprintf(ret, len, "the group's members were restored from an older record");
 	else if (l->key.type == GROUP_KEY_LABEL)
 		snprintf(ret, len, "the group's Kafka type is restored when a member joins");
+	else if (l->key.type >= GROUP_KEY_REDRIVE_RUN)
+		snprintf(ret, len, "a redrive may have stopped, or may send dead letters again");
 	else if (l->key.type >= GROUP_KEY_QUEUE)
 		snprintf(ret, len, "the queue may redeliver records that were acknowledged");
 	else if (l->key.type == GROUP_KEY_INTENT)

@@ -45,8 +45,10 @@ static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 	struct buf buf;
 	uint32_t cnt;
 
-	if (coord_is_away(c, g) || g->be.is_queue || g->be.key || group_member_cnt(g->core) ||
-	    group_settings(g->core)->keeps_offsets || now_ms - g->emptied_ms < keep_ms)
+	/* The marks of a redrive can be needed even if their offset is before the log start. */
+	if (coord_is_away(c, g) || g->be.is_queue || g->redrive || g->be.key ||
+	    group_member_cnt(g->core) || group_settings(g->core)->keeps_offsets ||
+	    now_ms - g->emptied_ms < keep_ms)
 		return;
 	buf_init(&buf);
 	topics = coord_topics(c, g, &buf, &cnt);

@@ -107,6 +107,7 @@ static void unload_group(struct coordinator *c, struct coord_group *g)
 		c->hooks->on_unloaded(g->queue);
 	coord_forget_holds(c, g, false);
 	letters_forget(c, g, true);
+	redrive_forget(g, -EHOSTUNREACH);
 	LIST_FOREACH_SAFE(pos, tmp, &g->members) {
 		struct be_member *m = LIST_ENTRY(pos, struct be_member, link);
 

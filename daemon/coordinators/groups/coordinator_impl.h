@@ -75,12 +75,13 @@ struct coord_group {
 	struct buf loaded;   /* during a load: the time and the value of the newest state record */
 	bool is_quarantined; /* this process neither loads nor changes it */
 	int64_t import_end, import_term; /* where its imported offsets end, and in which tenure */
-	uint64_t order;		   /* of the last TxnOffsetCommit; see coordinator_pending.c */
-	unsigned held;		   /* unfinished transaction commits that include its offsets */
-	struct list pending;	   /* struct pending_offsets */
-	struct buf label;	   /* the value of its LABEL record, or empty */
-	struct coord_queue *queue; /* owned; set for a queue that this broker coordinates */
-	struct coord_watch *watch; /* owned; may be NULL */
+	uint64_t order;		       /* of the last TxnOffsetCommit; see coordinator_pending.c */
+	unsigned held;		       /* unfinished transaction commits that include its offsets */
+	struct list pending;	       /* struct pending_offsets */
+	struct buf label;	       /* the value of its LABEL record, or empty */
+	struct coord_queue *queue;     /* owned; set for a queue that this broker coordinates */
+	struct coord_watch *watch;     /* owned; may be NULL */
+	struct coord_redrive *redrive; /* owned; NULL unless the group has had a redrive */
 	/* A queue's offsets as its coordinator has reported them (coordinator_retain.c). */
 	struct buf report;
 	int64_t report_end_ms; /* monotonic; the report is valid until then */
@@ -252,7 +253,8 @@ struct coordinator {
 	uint8_t *keys;
 	size_t *value_pos;
 	uint32_t room_cnt;
-	struct tally letter_owners;
+	struct tally letter_owners, redrive_owners;
+	struct list redrive_requests, redrive_jobs;
 	struct commit_engine engine;
 	uint64_t rebalances, commits, letters_sent, rewound, fenced;
 };
@@ -648,6 +650,29 @@ void letter_free(struct coordinator *c, struct letter *l);
 /* At a start: the step that a stop interrupted. Blocking. */
 MUST_CHECK int letter_resume(struct coordinator *c, struct coord_group *g, struct be_topic *t,
 			     uint32_t partition, const struct group_intent *i);
+/* The place of the record that a dead letter is a copy of. */
+struct letter_origin {
+	char topic[TOPIC_NAME_MAX + 1];
+	uint32_t partition; /* UINT32_MAX: unknown */
+};
+/* Removes the headers of the last rejection. *ret borrows from `letter` and `headers`. Fails with
+ * -ENOMSG if the record is no dead letter, or with -ENOMEM. */
+MUST_CHECK int letter_unwrap(const struct record *letter, struct buf *headers,
+			     struct letter_origin *ret_origin, struct record *ret);
+
+/* The redrives of dead letters (redrive_impl.h). */
+/* Call in each round. */
+void redrives_step(struct coordinator *c);
+void redrives_free(struct coordinator *c);
+bool redrive_is_running(const struct coord_group *g);
+/* A load reads each record of a redrive, and finally loads the last ones. */
+MUST_CHECK int redrive_read(struct coord_group *g, enum group_key_type type,
+			    const struct record *rec);
+MUST_CHECK int redrive_load(struct coord_group *g);
+/* Removes the records of a deleted group. */
+MUST_CHECK int redrive_bury(struct coordinator *c, struct coord_group *g);
+/* Frees the group's redrive. A write that waits for it fails with err, unless that is 0. */
+void redrive_forget(struct coord_group *g, int err);
 
 /* coordinator_text.c */
 /* Finds the ends of coord_topics(), which may lower offsets. Returns 0 or -EAGAIN. */

@@ -170,7 +170,7 @@ static int bury(struct loader *l)
 		if (!r && gh->g.label.len)
 			r = coord_write_tombstone(l->c, &gh->g, GROUP_KEY_LABEL, NULL, 0);
 		if (!r)
-			r = coord_roster_bury(l->c, &gh->g);
+			r = coord_roster_bury(l->c, &gh->g) ?: redrive_bury(l->c, &gh->g);
 	}
 	return r;
 }
@@ -184,6 +184,7 @@ static void ghosts_free(struct loader *l)
 		group_free(gh->g.core);
 		buf_fini(&gh->g.label);
 		buf_fini(&gh->g.kafka.loaded);
+		redrive_forget(&gh->g, 0);
 		free(gh);
 	}
 }
@@ -244,6 +245,9 @@ static int load_owned(struct loader *l, struct be_partition *home, const struct 
 	case GROUP_KEY_CHUNK:
 	case GROUP_KEY_LETTERS:
 		return l->c->hooks->load(l->c, g, home, &k, rec);
+	case GROUP_KEY_REDRIVE_RUN:
+	case GROUP_KEY_REDRIVE_STEP:
+		return redrive_read(g, k.type, rec);
 	}
 	return -EBADMSG;
 }
@@ -425,7 +429,7 @@ int coord_load(struct coordinator *c, const struct tenure *shard, bool clean, ch
 
 		if (coord_shard(c, g) != shard || g->is_quarantined)
 			continue;
-		r = coord_roster_load(c, g);
+		r = coord_roster_load(c, g) ?: redrive_load(g);
 		if (r)
 			break;
 		skip_lost_ids(g, coord_home_of(t, g));

@@ -357,7 +357,7 @@ int coord_write_nulls(struct coordinator *c, struct coord_group *g, bool all)
 		r = write_named_null(c, g, NULL, NULL, 0);
 	if (!r && all && g->label.len)
 		r = coord_write_tombstone(c, g, GROUP_KEY_LABEL, NULL, 0);
-	return !r && all ? coord_roster_bury(c, g) : r;
+	return !r && all ? coord_roster_bury(c, g) ?: redrive_bury(c, g) : r;
 }
 
 int coord_write_notices(struct coordinator *c, struct coord_group *g)

@@ -47,6 +47,8 @@ int be_group_check_empty(struct host *host, struct be_group *bg, struct be_why *
 	else if (g->queue && host->groups->hooks->may_have_members(g->queue))
 		snprintf(why->text, sizeof(why->text),
 			 "the queue may have members on a mount that is reconnecting; try again");
+	else if (redrive_is_running(g))
+		snprintf(why->text, sizeof(why->text), "a redrive is using the group");
 	else
 		return 0;
 	return -EBUSY;

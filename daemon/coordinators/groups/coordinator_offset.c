@@ -599,6 +599,8 @@ int be_group_write(struct host *host, struct be_group *bg, enum be_group_file fi
 
 	if (r)
 		return r;
+	if (redrive_is_running(g))
+		return why_fail(why, -EBUSY, "a redrive is using the group: cancel it first");
 	switch (file) {
 	case BE_GROUP_COMMIT:
 		r = write_commit(c, g, caller, text, len, why);

@@ -114,6 +114,17 @@ void be_group_offset_topics(struct host *host, struct be_group *g, struct buf *r
 bool be_group_has_offset(struct host *host, struct be_group *g, struct be_topic *t,
 			 uint32_t partition);
 
+/* ---- The file `redrive` of a dead-letter topic ---- */
+/* Whether the file can be opened. *ret_why is static. */
+int be_redrive_check(struct host *host, const struct be_topic *t, const char **ret_why);
+/* Selects the coordinator that serves the file, like be_group.hash. */
+uint32_t be_redrive_hash(struct host *host, const struct be_topic *t);
+/* Runs a command. Returns 0, -EINPROGRESS or an errno with why. */
+int be_redrive_write(struct host *host, struct be_topic *t, const struct be_caller *c,
+		     struct word text, struct completion *token, struct be_why *why);
+int be_redrive_text(struct host *host, const struct be_topic *t, struct buf *out,
+		    struct be_why *why);
+
 /* ---- Members ---- */
 /*
  * Joins the group for a stream, topics/T. A missing topic is not an error, but leaves a

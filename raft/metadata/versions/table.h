@@ -44,6 +44,7 @@
 	X(QUIET_REPLICATION, 12) /* Replicas skip messages that no request waits for */ \
 	X(KEY_LISTING, 12) /* Remote reads list keys and follow prefixes */ \
 	X(ROAMING, 12) /* "A client keeps its members and leases when it reconnects" */ \
+	X(REDRIVE, 12) /* "Redriving dead letters" */ \
 	X(PRIVATE_LOGINS, 12) /* "`logins private`" */
 
 /* enum wire_kind */

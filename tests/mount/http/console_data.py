@@ -146,7 +146,6 @@ def check_groups_and_transactions() -> None:
     page.click("Delete group")
     page.see("Deleted group billing")
     assert_eq(["billing.dlq.redrive"], os.listdir(MNT + "/groups"))
-    wait_until(lambda: b"offsets.expire=false" in read("../groups/billing.dlq.redrive/config"))
 
     os.mkdir(MNT + "/transactions/pay")
     with open(MNT + "/transactions/pay/control", "r+b", buffering=0) as control:

@@ -16,6 +16,7 @@ UNPROBED = {
         ("Uncommitted data and batches", "refers to another section",
          "mount/limits/limits_transactions.py"),
         ("Dead letters in flight, by the group's owner", "not visible to a client", None),
+        ("Redrives in progress", "needs a quota to hold them", "mount/groups/redrive.py"),
         ("Kafka logins in progress", "needs 12,288 threads", None),
         *((row, "needs a small memory budget", "mount/limits/memory_growth.py") for row in (
             "Idempotent producers that a partition remembers",

@@ -18,6 +18,9 @@ with Site("a") as a, Site("b") as b:
     assert not b.has("other")
     assert_eq(61, link.metric("mirror_records_total"))
     assert_errno("EROFS", mirror.append, "topics/orders/0", b"x\n")
+    b.create("dead")
+    mirror.append("topics/dead/0.json", b'{"value":"x","headers":{"dlq.topic":"orders"}}\n')
+    assert_errno("EROFS", mirror.append, "topics/dead/redrive", b"start\n")
     assert_errno("EPERM", mirror.append, "topics/orders/config", b"num.partitions=5\n")
     assert_errno("EBUSY", os.rmdir, link.path(""))
 

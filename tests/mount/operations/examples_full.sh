@@ -12,18 +12,16 @@ cd "$CASE_DIR"
 allow_log 'O_DIRECT'
 start_broker --set disk.reserve.bytes=12582912 --set disk.reserve.percent=0 \
 	--set journal.bytes=1048576 --set log.retention.check.interval.ms=50
-for topic in t log piped letters ballast; do
+for topic in t log piped ballast; do
 	make_topic $topic
 done
 seq 3 >>"$T/t/0"
-echo '{"value":"letter","headers":{"dlq.topic":"log"}}' >>"$T/letters/0.json"
-mkdir "$MNT/groups/g" "$MNT/groups/letters.redrive"
+mkdir "$MNT/groups/g"
 echo line >sys.log
 assert_fails sh -c 'head -c 16000000 /dev/zero | tr "\0" x | fold -w 999 >>"$1"' - "$T/ballast/0"
 
 assert_fails "$SOURCE/examples/ship-log.sh" sys.log "$T/log"
 assert_fails "$SOURCE/examples/copy.sh" "$T/t" "$T/log"
-assert_fails "$SOURCE/examples/redrive.sh" "$MNT" letters
 job sh -c 'echo "a line" | "$1" "$2" 2>append.err' - "$SOURCE/examples/append.sh" "$T/piped/0"
 wait_until grep -qs 'retrying .*No space left' append.err
 assert_eq 0 "$(wc -l <"$T/log/0")"
@@ -46,6 +44,4 @@ assert_match 'rejected .*: 000' "$(cat append.err)"
 assert_eq $'a line\nnext' "$(cat "$T/piped/0")"
 "$SOURCE/examples/ship-log.sh" sys.log "$T/log"
 assert_eq line "$(cat "$T/log/0")"
-job "$SOURCE/examples/redrive.sh" "$MNT" letters
-wait_until grep -qx letter "$T/log/0"
 stop_broker

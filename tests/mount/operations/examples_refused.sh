@@ -1,6 +1,6 @@
 #!/bin/bash
 # A rejected write neither blocks an example forever nor loses other data. Covers invalid UTF-8,
-# long lines, dead-letter records without a topic, and a full disk for the offset file.
+# long lines, and a full disk for the offset file.
 . "$LIB/lib.sh"
 
 cd "$CASE_DIR"
@@ -15,23 +15,6 @@ make_topic log
 assert_eq 'a log: 4 lines' "$(cat shipped)"
 assert_eq 'user  tried|nul ? byte|last|' "$(sed '/xxx/d' "$T/log/0" | tr '\n' '|')"
 assert_eq 500000 "$(sed -n '/^x*$/p' "$T/log/0" | tr -d '\n' | wc -c)"
-
-# A dead-letter record of a deleted topic, an ordinary record, and one that can be redriven.
-make_topic letters
-make_topic back
-{
-	echo '{"value":"a","headers":{"dlq.topic":"gone"}}'
-	echo '{"value":"b"}'
-	echo '{"value":" c ","timestamp":1700000000000,' \
-		'"headers":{"shop":"north","dlq.topic":"back"}}'
-} >>"$T/letters/0.json"
-job "$SOURCE/examples/redrive.sh" "$MNT" letters 2>redrive.err
-wait_until grep -qx ' c ' "$T/back/0"
-assert_eq 2 "$(grep -c 'no topic "' redrive.err)"
-assert_match '"headers":\{"shop":"north"\}' "$(cat "$T/back/0.json")"
-# Retention must not delete the record early, and the progress must not expire.
-assert_fails grep -q 1700000000000 "$T/back/0.json"
-grep -qx offsets.expire=false "$MNT/groups/letters.redrive/config"
 
 # A worker whose commits are permanently rejected exits, and says where to find the reason.
 make_topic jobs

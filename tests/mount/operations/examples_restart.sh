@@ -6,17 +6,14 @@
 cd "$CASE_DIR"
 start_broker
 make_topic t
-make_topic letters
 make_topic log
 seq 3 >>"$T/t/0"
 echo line >sys.log
 
 job "$SOURCE/examples/watch-errors.sh" "$MNT" EPERM "cat >>'$CASE_DIR/mail'" >watched 2>watched.err
 watch=$JOB
-job "$SOURCE/examples/redrive.sh" "$MNT" letters
-running=$JOB
 job "$SOURCE/examples/consume.sh" "$T/t/0" offset >consumed
-running="$running $JOB"
+running=$JOB
 job "$SOURCE/examples/consume.py" "$T/t" --from earliest >python
 running="$running $JOB"
 job "$SOURCE/examples/ship-log.sh" -f sys.log "$T/log" >shipped

@@ -7,34 +7,22 @@ start_broker --set log.retention.check.interval.ms=50
 # The examples must work in the case's directory, whose name contains a space.
 cd "$CASE_DIR"
 
-# fill TOPIC WHAT: deletes records ahead of a group and a consumer that are at offset 1.
-fill() {
-	seq -f "{\"value\":\"$2 %g\",\"headers\":{\"dlq.topic\":\"back\"}}" 200 >>"$T/$1/0.json"
-	wait_until sh -c '[ "$(wc -l <"$1")" -lt 150 ]' - "$T/$1/0"
-}
-make_topic back
-for topic in t letters; do
-	make_topic $topic 1 segment.bytes=1024 retention.bytes=2048
-	echo first >>"$T/$topic/0"
-done
-for group in g letters.redrive; do
-	mkdir "$MNT/groups/$group"
-done
+make_topic t 1 segment.bytes=1024 retention.bytes=2048
+echo first >>"$T/t/0"
+mkdir "$MNT/groups/g"
 echo 't 0 1' >"$MNT/groups/g/commit"
-echo 'letters 0 1' >"$MNT/groups/letters.redrive/commit"
 echo 1 >offset
-fill t old
-fill letters letter
+# Retention deletes records ahead of the group and the consumers, which are at offset 1.
+seq -f '{"value":"old %g","headers":{"shop":"northeast"}}' 200 >>"$T/t/0.json"
+wait_until sh -c '[ "$(wc -l <"$1")" -lt 150 ]' - "$T/t/0"
 
 job "$TOPICFS" work --mount "$MNT" g t -- grep '' >group 2>group.err
-job "$SOURCE/examples/redrive.sh" "$MNT" letters 2>redrive.err
 job "$SOURCE/examples/consume.sh" "$T/t/0" offset >consume 2>consume.err
 job "$SOURCE/examples/consume.py" "$T/t" --from 1 >python 2>python.err
 wait_until grep -qx 'old 200' group
 wait_until grep -q '"old 200"' consume
 wait_until grep -q ' old 200$' python
-wait_until grep -qx 'letter 200' "$T/back/0"
-for name in group redrive consume python; do
+for name in group consume python; do
 	assert_eq 1 "$(grep -cE 'a read failed|(were|retention) removed' $name.err)" \
 		"$name was told"
 done

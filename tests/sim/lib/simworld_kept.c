@@ -321,6 +321,8 @@ static int decode_value(const struct record *rec)
 	case GROUP_KEY_QUEUE:
 	case GROUP_KEY_CHUNK:
 	case GROUP_KEY_LETTERS:
+	case GROUP_KEY_REDRIVE_RUN:
+	case GROUP_KEY_REDRIVE_STEP:
 		return 0;
 	case GROUP_KEY_STATE:
 		break;

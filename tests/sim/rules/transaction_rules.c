@@ -639,6 +639,40 @@ static void a_deleted_dead_letter_is_not_appended_again(struct program *p)
 	expect_senders_to_age(p);
 }
 
+#define LETTER_FOR(topic) "{\"value\":\"a\",\"headers\":{\"dlq.topic\":\"" topic "\"}}\n"
+
+static void redrive_all(struct program *p)
+{
+	MUST(p, !program_open(p, client.broker, "dead", "redrive", O_WRONLY));
+	program_write(p, "start\n", 6);
+}
+
+/* The second coordinator finds one batch, but the other target is offline. The third one cannot. */
+static void a_deleted_redriven_record_is_not_appended_again(struct program *p)
+{
+	const unsigned old = client.broker->idx;
+	const unsigned next = script_another(p->c, old, old);
+
+	transact_disconnect(&client);
+	script_put(p, TRANSACT_TOPIC "/config", "replication.factor=1\n");
+	move_to(p, TRANSACT_TOPIC, 0, script_another(p->c, old, next));
+	script_make_topic(p, "dead", 1);
+	script_make_topic(p, "in", 1);
+	script_put(p, "in/config", "replication.factor=1\n");
+	move_to(p, "in", 0, old);
+	script_put(p, "dead/0.json", LETTER_FOR(TRANSACT_TOPIC) LETTER_FOR("in"));
+	simcluster_program(p->c, redrive_all, 0);
+	UNTIL(p, leader_end(p, TRANSACT_TOPIC) == 1);
+	simcluster_kill(p->c, old, false);
+	outlast_and_delete(p, not_leading(p, old));
+	MUST(p, script_coordinator(p->c) == next);
+	simcluster_kill(p->c, next, false);
+	simcluster_start(p->c, next);
+	script_start(p, old);
+	UNTIL(p, script_saw(p->c, "redrove 2 of 2"));
+	MUST(p, leader_end(p, TRANSACT_TOPIC) == 1 + FILLER_CNT && leader_end(p, "in") == 1);
+}
+
 #define JSON_FILE TRANSACT_TOPIC "/producers/a.json"
 #define JSON_LINES "{\"partition\":0,\"value\":\"a\"}\n{\"partition\":1,\"value\":\"b\"}\n"
 
@@ -749,6 +783,7 @@ static const struct script all[] = {
 	RULE(a_found_dead_letter_survives_a_power_loss, 5),
 	RULE(a_deleted_record_is_not_appended_again, 3),
 	RULE(a_deleted_dead_letter_is_not_appended_again, 3),
+	RULE(a_deleted_redriven_record_is_not_appended_again, 3),
 	RULE(a_deleted_share_is_not_appended_again, 3),
 	RULE(a_deposed_coordinator_confirms_no_abort, 3),
 	RULE(an_implicit_begin_survives_a_power_loss, 1),
