@@ -120,6 +120,16 @@ static bool get_value(struct request *q, struct answer *a)
 }
 
 /* A file without a write stores nothing, so an empty value needs the newline that `value` drops. */
+/* A client that sends a condition relies on it. */
+static bool check_unconditional(struct request *q)
+{
+	if (!request_header(q, "If-Match") && !request_header(q, "If-None-Match"))
+		return true;
+	return refuse_http(&q->refusal, 400,
+			   "If-Match and If-None-Match are not supported; "
+			   "POST to the key's messages with expected_offset");
+}
+
 static bool put_value(struct request *q, struct answer *a)
 {
 	const struct buf newline = { .data = (uint8_t *)"\n", .len = 1 };
@@ -173,12 +183,12 @@ bool call_key_value(struct request *q, struct answer *a)
 
 bool call_key_put(struct request *q, struct answer *a)
 {
-	return call_with_key(q, a, put_value);
+	return check_unconditional(q) && call_with_key(q, a, put_value);
 }
 
 bool call_key_delete(struct request *q, struct answer *a)
 {
-	return call_with_key(q, a, delete_value);
+	return check_unconditional(q) && call_with_key(q, a, delete_value);
 }
 
 bool call_key_erase(struct request *q, struct answer *a)

@@ -83,6 +83,8 @@ def check_value(key):
         assert_eq(204, web.ask("PUT", f"{key}/value", value, {"Content-Type": "image/png"}).status)
         assert_eq(value, web.get(f"{key}/value", Accept="application/octet-stream").body)
     refused(413, web.ask("PUT", f"{key}/value", b"x" * 2100000), "max.message.bytes")
+    refused(400, web.ask("PUT", f"{key}/value", b"x", {"If-None-Match": "*"}), "expected_offset")
+    refused(400, web.ask("DELETE", f"{key}/value", None, {"If-Match": '"1"'}), "expected_offset")
     assert_eq(204, web.ask("DELETE", f"{key}/value").status)
     refused(404, web.ask("DELETE", f"{key}/value"), "no value")
     assert_eq(4, len(web.get(f"{key}/messages").json["messages"]))
