@@ -23,7 +23,7 @@ static int find_dir(struct fs *fs, const struct where *dir, const char *name, ui
 	else if (r == -EINVAL)
 		snprintf(why->text, sizeof(why->text),
 			 "this name starts with %%, so each further %% needs two hexadecimal "
-			 "digits, except for the last one of a prefix");
+			 "digits, except for the last one of a prefix; write a final + as %%2B");
 	else if (r == -ENAMETOOLONG)
 		snprintf(why->text, sizeof(why->text), "a key in a path is limited to %u bytes",
 			 KEY_PATH_KEY_MAX);
