@@ -144,6 +144,18 @@ with Cluster("--certs", CERTS, nodes=(1,), listed=(1,)) as cluster:
         stream = "groups/team/topics/team@commit=next-read"
         assert_eq(b"record\n", as_user(ANNA, read_one, stream, groups=(TEAM,)))
 
+        # An erasure appends a tombstone, so the brokers also require the permission to write.
+        make("topics/people", OTHER, OTHER, 0o771)
+        broker.append("topics/people/config", b"key.index=true\n")
+        broker.append("cluster/acls", b"allow User:2998 delete topic people\n")
+        wait_until(lambda: b"people" in web.read("cluster/acls"))
+        assert_denied(2998, (), web.append, "cluster/control", b"erase people j\n")
+        broker.append("cluster/acls", b"allow User:2997 write topic people\n"
+                                      b"allow User:2998 write topic people\n")
+        wait_until(lambda: web.read("cluster/acls").count(b"people") == 3)
+        assert_denied(2997, (), web.append, "cluster/control", b"erase people j\n")
+        as_user(2998, web.append, "cluster/control", b"erase people j\n")
+
         # The open connection keeps the restricted certificate, and the mount believes the new one.
         for name in "web.key", "web.pem":
             shutil.copy(f"{FULL}/{name}", f"{CERTS}/{name}")
