@@ -27,12 +27,25 @@ struct horizon {
 	int64_t seen_ms;
 };
 
+/* A horizon covers one log. Transactions share the log of the groups in a cluster, and that of the
+ * producers on a single broker. */
 static int64_t oldest_of_groups(struct host *host, uint32_t shard)
 {
 	const int64_t letter_ms = MIN(coordinator_oldest_letter_ms(host->groups, shard),
 				      coordinator_oldest_redrive_ms(host->groups, shard));
 
+	if (!host->cluster)
+		return letter_ms;
 	return MIN(transactions_oldest_commit_ms(host->transactions, shard), letter_ms);
+}
+
+static int64_t oldest_of_producers(struct host *host, uint32_t shard)
+{
+	const int64_t producer_ms = producers_oldest_commit_ms(host, shard);
+
+	if (host->cluster)
+		return producer_ms;
+	return MIN(transactions_oldest_commit_ms(host->transactions, shard), producer_ms);
 }
 
 static const struct kind_ops {
@@ -43,8 +56,7 @@ static const struct kind_ops {
 	int64_t (*oldest_ms)(struct host *host, uint32_t shard);
 } kinds[] = {
 	[HORIZON_GROUPS] = { be_group_shard_cnt, coordinator_tenure, oldest_of_groups },
-	[HORIZON_PRODUCERS] = { be_producer_shard_cnt, producers_tenure,
-				producers_oldest_commit_ms },
+	[HORIZON_PRODUCERS] = { be_producer_shard_cnt, producers_tenure, oldest_of_producers },
 };
 
 static void clear(struct horizon_shards *shards)

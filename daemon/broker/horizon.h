@@ -7,7 +7,8 @@
  * senders age only up to the oldest horizon. Without reports, no sender ages.
  *
  * An erasure needs a proof that does not depend on clocks. So a report also has a metadata index:
- * every commit that began before the coordinator had applied that index is durably removed too. A
+ * every commit that began before the coordinator had applied that index is durably removed too. So
+ * is every transaction that had staged records by then for a topic with a pending erasure. A
  * single broker reports only to itself, and only during an erasure.
  *
  * A FORWARDED_HORIZON message has u8 kind, u32 shard count, and for each shard u32 number, i64 age
@@ -20,8 +21,8 @@
 #include "daemon/core/host.h"
 
 enum horizon_kind {
-	HORIZON_GROUPS,	   /* transactions, dead letters and redrives */
-	HORIZON_PRODUCERS, /* JSON producers */
+	HORIZON_GROUPS,	   /* dead letters, redrives, and the transactions of a cluster */
+	HORIZON_PRODUCERS, /* JSON producers, and the transactions of a single broker */
 	HORIZON_KIND_CNT,
 };
 

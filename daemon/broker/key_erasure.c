@@ -3,7 +3,8 @@
  *
  * One *cycle* handles all erasures that are pending when it begins:
  *
- *   COMMITS            waits until no commit can search for their batches any more (horizon.h)
+ *   COMMITS            waits until no commit can search for their batches any more, and until
+ *                      the earlier transactions of their topics have ended (horizon.h)
  *   LOGS               rewrites the local replicas, and leaves out a topic that is not ready
  *   INTERNAL_REPLICAS  waits until the replicas of the internal topics have their tombstones
  *   INTERNAL_LOGS      compacts those, and waits until the staged records are deleted

@@ -64,7 +64,9 @@ MUST_CHECK int transactions_take_over(struct txn_shards *shards, uint32_t shard,
 void transactions_give_up(struct txn_shards *shards, uint32_t shard);
 /* Handles a message from a group's coordinator. `shards` must not be NULL. */
 void transactions_on_hold(struct txn_shards *shards, uint32_t node, const struct hold_message *m);
-/* For the shard's horizon (daemon/broker/horizon.h). `shards` must not be NULL. */
+/* For the shard's horizon (daemon/broker/horizon.h). A commit counts from the start of its
+ * transaction. An open transaction counts if it writes to a topic with a pending erasure. `shards`
+ * must not be NULL. */
 int64_t transactions_oldest_commit_ms(struct txn_shards *shards, uint32_t shard);
 /* Continues the commits and requests that wait for replication. */
 void transactions_look(struct txn_shards *shards);

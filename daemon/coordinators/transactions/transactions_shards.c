@@ -219,7 +219,32 @@ static int64_t oldest_stage_ms(const struct list *stages)
 	LIST_FOREACH(pos, stages) {
 		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
 
-		oldest_ms = MIN(oldest_ms, st->is_resumed ? INT64_MIN : st->since_ms);
+		oldest_ms = MIN(oldest_ms, st->is_resumed ? INT64_MIN : st->opened_ms);
+	}
+	return oldest_ms;
+}
+
+static bool writes_to_erasing_topic(const struct txn_stage *st)
+{
+	for (uint32_t i = 0; i < st->lane_cnt; i++) {
+		const struct txn_lane *l = st->lanes[i];
+
+		if (l->partition != LANE_OF_GROUP && l->part && l->part->topic->erasure.pending_cnt)
+			return true;
+	}
+	return false;
+}
+
+/* An open transaction may have staged an erased key, and may still abort. */
+static int64_t oldest_open_ms(const struct list *open)
+{
+	int64_t oldest_ms = INT64_MAX;
+
+	LIST_FOREACH(pos, open) {
+		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+
+		if (writes_to_erasing_topic(st))
+			oldest_ms = MIN(oldest_ms, st->opened_ms);
 	}
 	return oldest_ms;
 }
@@ -233,7 +258,7 @@ int64_t transactions_oldest_commit_ms(struct txn_shards *shards, uint32_t shard)
 		return INT64_MIN;
 	/* An erasure also waits for the tombstones of the discarded stages. */
 	return MIN(MIN(oldest_stage_ms(&all->stages.commits), oldest_stage_ms(&all->stages.copied)),
-		   oldest_stage_ms(&all->stages.discarded));
+		   MIN(oldest_stage_ms(&all->stages.discarded), oldest_open_ms(&all->stages.open)));
 }
 
 static void report_stopped(const struct txn_stage *st, struct health *h)

@@ -115,6 +115,7 @@ struct txn_stage *stage_new(struct transactions *all, uint32_t slot, bool is_int
 	st->slot = slot;
 	st->is_intent = is_intent;
 	st->data_from = INT64_MAX;
+	st->opened_ms = all->host->mono_us / 1000;
 	part_cursor_init(&st->cursor, CURSOR_TO_COMMITTED, on_stage_due);
 	commit_init(&st->commit, &all->shards->engine, &stage_commit_ops, 0, PART_COMMITTED);
 	list_put(&all->stages.open, &st->link);

@@ -198,6 +198,7 @@ struct txn_stage {
 	uint64_t bytes, memory;
 	uint32_t uid;		     /* the user whom both count against */
 	int64_t data_from, data_end; /* its range in the data log; INT64_MAX and 0 if none */
+	int64_t opened_ms;	     /* monotonic; when it began, or was loaded */
 	int64_t due_ms;		     /* monotonic; the timeout of the open transaction */
 	bool is_orphaned;	     /* see stage_orphan() */
 

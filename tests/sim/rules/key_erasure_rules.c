@@ -193,27 +193,87 @@ static void stage(struct transact_client *k, const char *key, uint32_t sequence)
 	TRANSACT_RETRY(k, transact_send(k, &b, 1));
 }
 
-static void a_later_commit_is_a_new_write(struct program *p)
+static struct transact_client client_of(struct program *p, const char *id, const char *topic)
 {
 	struct transact_client k = { .program = p,
-				     .id = "k",
-				     .topic = TOPIC,
+				     .id = id,
+				     .topic = topic,
 				     .producer = -1,
 				     .epoch = -1,
 				     .timeout_us = 2000000 };
 
 	UNTIL(p, !transact_retries(&k, transact_init(&k)));
+	return k;
+}
+
+static void erase_in_transaction(struct transact_client *k, uint32_t sequence)
+{
+	struct program *p = k->program;
+
+	TRANSACT_RETRY(k, transact_begin(k));
+	stage(k, "b", sequence);
+	MUST(p, is_on_a_disk(p, "7000 000"));
+	erase(p);
+	WHILE_MS(p, 8000, !simerasure_is_complete(p->c));
+}
+
+static void a_later_commit_is_a_new_write(struct program *p)
+{
+	struct transact_client k = client_of(p, "k", TOPIC);
+
 	TRANSACT_RETRY(&k, transact_begin(&k));
 	stage(&k, "b", 0);
 	TRANSACT_RETRY(&k, transact_finish(&k, true));
+	erase_in_transaction(&k, 1);
+	check_mounts(p);
+	TRANSACT_RETRY(&k, transact_finish(&k, true));
+	UNTIL(p, simerasure_is_complete(p->c));
+	MUST(p, !is_on_a_disk(p, SECRET) && !is_on_a_disk(p, "7000 000"));
+	UNTIL(p, reads(p, 0, TOPIC "/keys/b/all", "\nnew\n7001 000\n"));
+	transact_disconnect(&k);
+}
+
+/* The producer's next transaction is newer than the erasure, and does not delay it. */
+static void a_later_abort_leaves_nothing(struct program *p)
+{
+	struct transact_client k = client_of(p, "k", TOPIC);
+
+	erase_in_transaction(&k, 0);
+	TRANSACT_RETRY(&k, transact_finish(&k, false));
 	TRANSACT_RETRY(&k, transact_begin(&k));
 	stage(&k, "b", 1);
-	MUST(p, is_on_a_disk(p, "7000 000"));
-	erase(p);
 	await_erasure(p);
 	MUST(p, !is_on_a_disk(p, "7000 000"));
 	TRANSACT_RETRY(&k, transact_finish(&k, true));
-	UNTIL(p, reads(p, 0, TOPIC "/keys/b/all", "\nnew\n7001 000\n"));
+	transact_disconnect(&k);
+}
+
+/* The next coordinator loads the open transaction, and its producer is replaced. */
+static void an_inherited_transaction_leaves_nothing(struct program *p)
+{
+	struct transact_client k = client_of(p, "k", TOPIC);
+
+	erase_in_transaction(&k, 0);
+	transact_disconnect(&k);
+	rules_restart(p, p->c->cnt == 1 ? 0 : script_coordinator(p->c), false);
+	UNTIL(p, simcluster_are_mounted(p->c));
+	WHILE_MS(p, 8000, !simerasure_is_complete(p->c));
+	k = client_of(p, "k", TOPIC);
+	await_erasure(p);
+	MUST(p, !is_on_a_disk(p, "7000 000"));
+	transact_disconnect(&k);
+}
+
+static void a_transaction_of_another_topic_is_no_obstacle(struct program *p)
+{
+	struct transact_client k = client_of(p, "k", "u");
+
+	MUST(p, !program_administer(p, "control", "create u key.index=true\n"));
+	TRANSACT_RETRY(&k, transact_begin(&k));
+	stage(&k, "b", 0);
+	erase(p);
+	await_erasure(p);
+	TRANSACT_RETRY(&k, transact_finish(&k, true));
 	transact_disconnect(&k);
 }
 
@@ -308,6 +368,11 @@ static const struct script all[] = {
 	RULE(a_new_replica_erases_its_copy, 5),
 	RULE(a_later_commit_is_a_new_write, 1),
 	RULE(a_later_commit_is_a_new_write, 3),
+	RULE(a_later_abort_leaves_nothing, 1),
+	RULE(a_later_abort_leaves_nothing, 3),
+	RULE(an_inherited_transaction_leaves_nothing, 1),
+	RULE(an_inherited_transaction_leaves_nothing, 3),
+	RULE(a_transaction_of_another_topic_is_no_obstacle, 3),
 	RULE(a_pending_commit_keeps_its_batch, 3),
 	RULE(the_objects_are_replaced, 1),
 	RULE(the_objects_are_replaced, 3),
