@@ -28,11 +28,12 @@ static int clear(void **state)
 static void parse(const char *line)
 {
 	static char copy[512];
-	char *argv[ARGS_MAX + 1] = { "topicfs" };
+	static char *argv[ARGS_MAX + 1] = { "topicfs" };
 	size_t out_len, err_len;
 	FILE *out, *err;
 	int argc = 1;
 
+	memset((void *)(argv + 1), 0, ARGS_MAX * sizeof(*argv));
 	free(out_text);
 	free(err_text);
 	out = open_memstream(&out_text, &out_len);
