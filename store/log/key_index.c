@@ -194,7 +194,7 @@ struct key_run *key_run_new(struct key_index *x, int64_t start, int64_t end)
 
 	if (run)
 		*run = (struct key_run){
-			.index = x, .id = { start, end }, .from = start, .fd = -1
+			.index = x, .id = { .start = start, .end = end }, .from = start, .fd = -1
 		};
 	return run;
 }
