@@ -5,7 +5,6 @@ import shutil
 from t import *
 
 OPTIONS = ("--set", "journal.bytes=1048576", "--set", "offsets.topic.num.partitions=1")
-RING = 8192
 BLOCK = 4096
 LINES = {
     "t/0": [b"line %04d %s\n" % (i, b"-" * 80) for i in range(200)],
@@ -308,14 +307,16 @@ def journals():
     case("clean", file, "empty", None)
 
 
-def ring_block(number, lost):
+def ring_block(lost):
     """A block in the middle of the ring, of a machine that lost power after the last fsync: told
     with its position, and what stands behind it is put back."""
     shutil.rmtree(DATA)
     shutil.copytree(CASE_DIR + "/killed", DATA)
     for file in (FIRST + ".data", FIRST + ".meta"):
         os.truncate(f"{DATA}/j-0/{file}", os.path.getsize(f"{CASE_DIR}/clean/j-0/{file}"))
-    at = RING + number * BLOCK
+    # Entries without records can come between the others, so the position varies.
+    with open(DATA + "/journal", "rb") as f:
+        at = f.read().index(LATE[5][:-1]) // BLOCK * BLOCK
     if lost:
         flip(DATA + "/journal", at + 100)
         status, said = verify()
@@ -363,8 +364,8 @@ def snapshots():
 allow_log("ERROR")
 prepare()
 if HAS_RING:
-    ring_block(0, False)
-    ring_block(6, True)
+    ring_block(False)
+    ring_block(True)
     journals()
 for made in ("clean", "killed"):
     segments(made)
