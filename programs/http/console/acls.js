@@ -82,24 +82,32 @@ function ruleForm(old) {
   return { nodes, read };
 }
 
-const LOCKOUT = "You will no longer be allowed to change users and ACLs, and cannot undo this.";
+export const LOCKOUT = "You will no longer be allowed to change users and ACLs, and cannot undo "
+  + "this.";
 
-/* Whether the change takes the permission to alter the cluster from the user who makes it. */
-async function locksOut(added, removed) {
-  if (![...added, ...removed].some((rule) => rule.resource_type === "cluster")) return false;
-  const [me, { users }, { acls }] = await Promise.all(["me", "users", "acls"].map((p) => get(p)));
-  const gids = [me.gid, ...users.find(({ name }) => name === me.name)?.groups ?? []].map(String);
-  const isMine = (rule) => {
+/* Whether these rules let the user alter the cluster. */
+function mayAlter({ name: own, uid, gid, groups }, rules) {
+  const gids = [gid, ...groups].map(String);
+  const applies = (rule) => {
     const [, kind, name] = /^(\w*):?(.*)/.exec(rule.principal);
     return rule.resource_type === "cluster" && ["alter", "all"].includes(rule.operation)
-      && (kind === "User" ? ["*", me.name, String(me.uid)].includes(name)
+      && (kind === "User" ? ["*", own, String(uid)].includes(name)
         : gids.includes(name) === (kind === "Group"));
   };
-  const allows = (rules) => String([...new Set(rules.filter(isMine).map((r) => r.permission))])
-    === "allow";
+  return uid === 0
+    || String([...new Set(rules.filter(applies).map((rule) => rule.permission))]) === "allow";
+}
+
+/* Whether a change takes the permission to alter the cluster from the user who makes it. changed
+ * has the name and the new fields of an edited user. */
+export async function locksOut(added, removed, changed = null) {
+  if (!changed && ![...added, ...removed].some((rule) => rule.resource_type === "cluster"))
+    return false;
+  const [me, { users }, { acls }] = await Promise.all(["me", "users", "acls"].map((p) => get(p)));
+  const before = { ...me, groups: users.find(({ name }) => name === me.name)?.groups ?? [] };
   const gone = removed.map(textOf);
-  return me.uid !== 0 && allows(acls)
-    && !allows([...acls.filter((rule) => !gone.includes(textOf(rule))), ...added]);
+  return mayAlter(before, acls) && !mayAlter({ ...before, ...changed?.name === me.name && changed },
+    [...acls.filter((rule) => !gone.includes(textOf(rule))), ...added]);
 }
 
 /* Adds the new rules before it removes the old one, so that a denial has no gap. */

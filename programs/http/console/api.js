@@ -148,6 +148,12 @@ export async function request(path, options = {}) {
   }
 }
 
+/* The text of an empty list, which omits what the login may not see. */
+export function orHidden(text) {
+  return sessionStorage.getItem("token") ? `${text} Your login may lack the permission to see some.`
+    : text;
+}
+
 const readJson = (response) => (response.status === 204 ? null : response.json());
 
 export function get(path, signal) {

@@ -164,33 +164,59 @@ async function resetOffsets(group, page) {
   };
   to.onchange();
   const effect = el("p", { role: "status" });
-  topic.onchange = partition.oninput = () => {
-    effect.textContent = resetEffect(group, group.lag.filter((row) => row.topic === topic.value
-      && (partition.value === "" || row.partition === Number(partition.value))));
-  };
+  const chosen = () => group.lag.filter((row) => row.topic === topic.value
+    && (partition.value === "" || row.partition === Number(partition.value)));
+  topic.onchange = partition.oninput = () => { effect.textContent = resetEffect(group, chosen()); };
   topic.onchange();
+  const seek = (number, position) => send("POST", `${groupPath(group.group_id)}/seek`,
+    { topic: topic.value, partition: number, position });
+  const reset = async () => {
+    // Records that arrived after the dialog has counted the others must not be skipped.
+    if (to.value === "latest" && chosen().length && chosen().every((row) => (row.end ?? -1) >= 0)) {
+      for (const row of chosen()) await seek(row.partition, String(row.end));
+      return;
+    }
+    await seek(partition.value === "" ? null : Number(partition.value),
+      to.value === "offset" ? offset.value
+        : to.value === "time" ? new Date(moment.value).toISOString() : to.value);
+  };
   const isDone = await openDialog("Reset offsets", [
     field("Topic", topic), field("Partition", partition), field("Reset to", to),
     parts.offset, parts.time, effect,
-  ], "Reset", () => send("POST", `${groupPath(group.group_id)}/seek`, {
-    topic: topic.value,
-    partition: partition.value === "" ? null : Number(partition.value),
-    position: to.value === "offset" ? offset.value
-      : to.value === "time" ? new Date(moment.value).toISOString() : to.value,
-  }), true);
+    group.group_id.endsWith(".redrive") && el("p", {}, "The next redrive starts at this position."),
+  ], "Reset", reset, true);
   if (!isDone) return;
   say("Offsets reset.");
   page.refresh();
 }
 
-async function remove({ group_id: name, queue, lag }) {
-  const jobCnt = queue ? lag.reduce((sum, row) => sum + (row.lag ?? 0), 0) : 0;
+function jobsOf({ queue, lag }) {
+  return queue ? lag.reduce((sum, row) => sum + (row.lag ?? 0), 0) : 0;
+}
+
+async function remove(group) {
+  const name = group.group_id, jobs = el("p", { hidden: !jobsOf(group) });
+  const tell = (cnt) => { jobs.textContent = `The queue has ${plural(cnt, "unfinished job")}.`; };
+  let hasAskedAgain = false;
+  const submit = async () => {
+    const cnt = jobsOf(await get(groupPath(name)));
+    // A queue that keeps growing could never be deleted if this asked each time.
+    if (cnt > jobsOf(group) && !hasAskedAgain) {
+      [hasAskedAgain, jobs.hidden] = [true, false];
+      tell(cnt);
+      throw new Error("The queue has got more jobs meanwhile. Confirm again to delete it.");
+    }
+    await send("DELETE", groupPath(name));
+  };
+  tell(jobsOf(group));
   const isDeleted = await openDialog(`Delete ${name}?`, [
-    jobCnt > 0 && el("p", {}, `The queue has ${plural(jobCnt, "unfinished job")}.`),
+    jobs,
+    name.endsWith(".redrive") && el("p", {}, el("strong.bad", {}, "This group records which dead "
+      + "letters have been redriven. Without it, the next redrive sends them all again.")),
     el("p", {}, "This deletes the group with its committed offsets and settings. It does not "
       + "delete any records. If the trash is on, you can restore the group there for a "
       + "limited time."),
-  ], "Delete group", () => send("DELETE", groupPath(name)), true);
+  ], "Delete group", submit, true);
   if (!isDeleted) return;
   say(`Deleted group ${name}.`);
   location.hash = "#/groups";

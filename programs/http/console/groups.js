@@ -1,6 +1,6 @@
 // The list of consumer groups.
 
-import { get } from "./api.js";
+import { get, orHidden } from "./api.js";
 import { el, table, user } from "./dom.js";
 import { count, span } from "./format.js";
 
@@ -39,6 +39,6 @@ export async function groups({ signal }) {
   return async () => [
     el("h1", {}, "Consumer groups"),
     groupTable((await get("consumer-groups", signal)).consumer_groups,
-      "No consumer groups yet. A group is created when its first consumer joins."),
+      orHidden("No consumer groups yet. A group is created when its first consumer joins.")),
   ];
 }

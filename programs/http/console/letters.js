@@ -1,11 +1,13 @@
 // Lists a group's dead-letter records with their reasons, and has the broker redrive them.
 
 import { get, send, topicPath } from "./api.js";
+import { confirmIfNeeded } from "./dialog.js";
 import { el, say, stay, table, update } from "./dom.js";
 import { plural } from "./format.js";
 import { recordRow } from "./record.js";
 import { follow, parseRecord } from "./records.js";
 import { describe, isActive, isDone, redrivePath } from "./redrive.js";
+import { hasPolicy } from "./settings.js";
 import { topicLink } from "./topics.js";
 
 const SHOWN = 500;
@@ -54,20 +56,39 @@ function rowsOf(letter, state) {
   return letter.row.map(stay);
 }
 
+/* A warning for each topic in which one of these records would become its key's latest value. */
+async function replacements(list) {
+  const names = new Set(list.filter((letter) => letter.key !== null || letter.key64 !== null)
+    .map((letter) => header(letter, "topic")));
+  // The broker reports a topic that is missing or denied.
+  const topics = await Promise.all([...names].map((name) => get(topicPath(name)).catch(() => null)));
+  return topics.filter((one) => one
+    && (String(one.config["key.index"]) === "true" || hasPolicy(one.config, "compact")))
+    .map((one) => `In ${one.topic}, a redriven record replaces any newer value of its key.`);
+}
+
 /* Returns the node to display, and look(topic), which loads that dead-letter topic. */
 export function letters(page) {
   const node = el("div"), NONE = { state: "none", partitions: [] };
-  let topic = null, list = [], status = NONE, listedFor = null, timer = null;
+  let topic = null, list = [], status = NONE, listedFor = null, timer = null, instance = null;
   let isAsking = false, isDenied = false, isLooking = false, commandCnt = 0;
 
-  async function command(method, body) {
+  async function ask(method, body) {
+    const before = status.id, shown = instance;
+    if (method === "POST" && (await get(topicPath(topic))).topic_instance !== shown)
+      throw new Error(`Topic ${topic} was deleted and created again, so nothing was redriven.`);
+    status = await send(method, redrivePath(topic), body);
+    if (method === "POST" && status.id === before) say("There was nothing left to redrive.");
+  }
+
+  /* chosen has the listed records that the command sends. */
+  async function command(method, body, chosen = []) {
     if (isAsking) return;
     isAsking = true;
     draw();
     try {
-      const before = status.id;
-      status = await send(method, redrivePath(topic), body);
-      if (method === "POST" && status.id === before) say("There was nothing left to redrive.");
+      await confirmIfNeeded("Replace newer values?", await replacements(chosen), "Redrive anyway",
+        () => ask(method, body));
     } catch (error) {
       say(error.message, true);
     }
@@ -82,14 +103,18 @@ export function letters(page) {
     const isBusy = isAsking || isActive(status), hasMore = pending.length >= SHOWN;
     const button = (kind, text, disabled, ...args) =>
       el(kind, { type: "button", disabled, onclick: () => command(...args) }, text);
-    const stateOf = ({ partition, offset }) => (isDone(status, { partition, offset })
+    const stateOf = (letter) => (isDone(status, letter)
       ? el("span.state.good", {}, "redriven")
-      : button("button.small", "Redrive", isBusy, "POST", { partition, offset }));
+      : button("button.small", "Redrive", isBusy, "POST",
+        { partition: letter.partition, offset: letter.offset }, [letter]));
+    // The list is not read again during a redrive.
+    const summary = isActive(status) ? "A redrive is in progress. "
+      : hasMore ? `At least ${plural(pending.length, "pending record")}; the oldest are listed. `
+        : `${plural(pending.length, "pending record")}. `;
     update(node,
-      el("div.head", {}, el("p.hint", {}, hasMore ? "At least " : "",
-        plural(pending.length, "pending record"), hasMore ? "; the oldest are listed. " : ". ",
+      el("div.head", {}, el("p.hint", {}, summary,
         "Dead-letter topic: ", el("a", { href: topicLink(topic) }, topic), "."),
-      button("button", "Redrive all", isBusy || !pending.length, "POST", {})),
+      button("button", "Redrive all", isBusy || !pending.length, "POST", {}, pending)),
       // Cancel has its own place, so that the second click of a double click cannot hit it.
       el("p", {}, el(["failed", "waiting"].includes(status.state) ? "span.bad" : "span",
         { role: "status" }, describe(status)), " ",
@@ -100,16 +125,20 @@ export function letters(page) {
 
   async function read(signal) {
     const begun = commandCnt;
-    const { partitions } = await get(topicPath(topic), signal);
+    const { partitions, topic_instance: found } = await get(topicPath(topic), signal);
+    if (found !== instance) {
+      [list, listedFor, instance] = [[], null, found];
+      if (node.firstChild) draw();
+    }
     const now = await get(redrivePath(topic), signal);
     // Records may be large, so read them again only if an offset has changed.
     const offsets = JSON.stringify([topic, partitions.map((p) => [p.start, p.end]), now.partitions]);
     const isCurrent = offsets === listedFor || (isActive(now) && listedFor !== null);
-    const found = isCurrent ? null : await findPending(topic, partitions, now, signal);
+    const newest = isCurrent ? null : await findPending(topic, partitions, now, signal);
     // The response to a command is newer.
     if (commandCnt !== begun) return read(signal);
     status = now;
-    if (found) [list, listedFor] = [merged(list, found, status), offsets];
+    if (newest) [list, listedFor] = [merged(list, newest, status), offsets];
   }
 
   async function look(name) {

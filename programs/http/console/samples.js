@@ -92,7 +92,19 @@ function applyStats(sample, topics, stats) {
     .slice(0, BUSIEST_MAX);
 }
 
+/* Makes the totals grow only by the topics that both samples have. A topic that appears, because it
+ * was restored or the login has changed, would otherwise add the traffic of its whole life. */
+function continueTotals(sample, last) {
+  for (const kind of TOTALS) sample[kind] = last[kind];
+  for (const [name, value] of Object.entries(sample.series)) {
+    const [kind, topic] = name.split("/");
+    if (TOTALS.includes(kind) && !topic.startsWith("__") && name in last.series)
+      sample[kind] += value - last.series[name];
+  }
+}
+
 function add(sample) {
+  if (samples.length) continueTotals(sample, samples.at(-1));
   const isMany = Object.keys(sample.series).length > SERIES_MAX;
   samples = samples.filter(({ time }) => time > sample.time - KEPT_MS);
   samples.push(sample);

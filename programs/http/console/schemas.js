@@ -1,6 +1,6 @@
 // The list of schema subjects, and one subject with its versions and their differences.
 
-import { get, send, subjectPath } from "./api.js";
+import { get, orHidden, send, subjectPath } from "./api.js";
 import { field, openDialog } from "./dialog.js";
 import { diffView } from "./diff.js";
 import { el, say, stay, table, update, user } from "./dom.js";
@@ -95,7 +95,7 @@ export async function schemas({ signal, refresh }) {
         el("button.main", { type: "button", onclick: () => register() }, "New schema")),
       table("Subjects", ["Subject", "Type", ...["Latest version", "Schema ID", "References"]
         .map((text) => ({ text, isNumber: true }))], found.slice(0, ROWS_MAX).map(row),
-      all.length ? "No subjects match the search." : "No schemas yet."),
+      all.length ? "No subjects match the search." : orHidden("No schemas yet.")),
       found.length > ROWS_MAX && el("p.hint", {},
         `${count(found.length - ROWS_MAX)} more subjects. Use the search to find them.`),
     ];

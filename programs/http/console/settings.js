@@ -72,6 +72,9 @@ function risk(name, before, after) {
     case "num.partitions":
       return numberOf(after[name]) > numberOf(before[name])
         ? "You cannot remove partitions again, and keys move to other partitions." : null;
+    case "min.insync.replicas":
+      return numberOf(after[name]) > numberOf(after["replication.factor"])
+        ? "Writes fail, because the topic has fewer replicas." : null;
     case "sync":
       return after[name] === "false" ? "A power loss can then lose acknowledged records." : null;
     default:

@@ -1,6 +1,6 @@
 // One topic: its records, partitions, consumers and settings.
 
-import { get, send, topicPath } from "./api.js";
+import { get, orHidden, send, topicPath } from "./api.js";
 import { browser } from "./browse.js";
 import { field, openDialog } from "./dialog.js";
 import { el, say, stay, table } from "./dom.js";
@@ -79,6 +79,7 @@ export async function topic(page, name, tab = "records") {
     const [details, consumers] = await Promise.all([get(topicPath(name), page.signal),
       tab === "consumers" && get(`${topicPath(name)}/consumers`, page.signal)]);
     const { schema } = details.config;
+    const isIndexed = String(details.config["key.index"]) === "true";
     const isMirror = Boolean(details.mirror);
     const [kept, keptNote] = retention(details.config);
     const sum = (of) => details.partitions.reduce((all, p) => all + of(p), 0);
@@ -92,7 +93,7 @@ export async function topic(page, name, tab = "records") {
     instance = details.topic_instance;
     if (tab === "keys") keys ??= keyBrowser(name, page);
     if (tab === "settings") settings ??= settingsForm(page,
-      { ...details.config, ...UNSET, ...details.config },
+      { ...details.config, ...UNSET, ...isIndexed && { "key.ttl.ms": "" }, ...details.config },
       (await get("topic-settings", page.signal)).settings, () => get(topicPath(name)),
       (changes) => send("PATCH", topicPath(name), { config: changes }));
     settings?.setConfig(details.config);
@@ -118,10 +119,11 @@ export async function topic(page, name, tab = "records") {
         tile("Retention", kept, keptNote),
         schema ? tile("Schema", el("a", { href: subjectLink(schema) }, schema)) : null),
       tabs(topicLink(name), tab, { records: "Records",
-        ...String(details.config["key.index"]) === "true" && { keys: "Keys" },
+        ...isIndexed && { keys: "Keys" },
         partitions: "Partitions", consumers: "Consumers", settings: "Settings" }),
       tab === "partitions" ? partitions(details)
-        : consumers ? groupTable(consumers.consumer_groups, "No group consumes this topic.")
+        : consumers ? groupTable(consumers.consumer_groups,
+          orHidden("No group consumes this topic."))
           : stay((records ?? keys ?? settings).node),
     ];
   };

@@ -1,6 +1,6 @@
 // The list of topics and the dialog that creates one.
 
-import { get, send } from "./api.js";
+import { get, orHidden, send } from "./api.js";
 import { field, openDialog } from "./dialog.js";
 import { el, say, stay, table } from "./dom.js";
 import { bytes, count, rate } from "./format.js";
@@ -86,7 +86,7 @@ export async function topics({ signal, refresh }) {
       table("Topics", ["Topic", { text: "Partitions", isNumber: true }, "Replication",
         { text: "Records", isNumber: true }, { text: "Size", isNumber: true },
         { text: "Records/s", isNumber: true }], found.slice(0, ROWS_MAX).map(row),
-      all.length ? "No topics match the search." : "No topics yet."),
+      all.length ? "No topics match the search." : orHidden("No topics yet.")),
       found.length > ROWS_MAX && el("p.hint", {},
         `${count(found.length - ROWS_MAX)} more topics. Use the search to find them.`),
     ];

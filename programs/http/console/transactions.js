@@ -1,6 +1,6 @@
 // The list of open transactions.
 
-import { get } from "./api.js";
+import { get, orHidden } from "./api.js";
 import { el, table, user } from "./dom.js";
 import { bytes, plural, span, time } from "./format.js";
 import { groupLink } from "./groups.js";
@@ -36,6 +36,7 @@ export async function transactions({ signal }) {
     el("h1", {}, "Open transactions"),
     table("Open transactions", ["Transactional ID", "State", "Producer", "Started", "Timeout",
       { text: "Buffered", isNumber: true }, "Contents"],
-    (await get("transactions", signal)).transactions.map(row), "No transactions are open."),
+    (await get("transactions", signal)).transactions.map(row),
+    orHidden("No transactions are open.")),
   ];
 }

@@ -1,7 +1,9 @@
 // The list of users, and the dialogs that change users and their credentials.
 
+import { LOCKOUT, locksOut } from "./acls.js";
 import { get, send } from "./api.js";
-import { checkbox, confirmRemoval, field, openDialog, rowButton } from "./dialog.js";
+import { checkbox, confirmIfNeeded, confirmRemoval, field, openDialog, rowButton }
+  from "./dialog.js";
 import { el, say, user } from "./dom.js";
 
 function idInput(value, placeholder) {
@@ -19,6 +21,12 @@ async function selfNote({ name }, text) {
   return me?.name === name && el("strong.bad", {}, `This is your own login. ${text} `);
 }
 
+/* The request that changes a user would also create one. */
+async function checkExists({ name, uid }) {
+  if (!(await get("users")).users.some((other) => other.name === name && other.uid === uid))
+    throw new Error(`User ${name} has been removed or replaced meanwhile.`);
+}
+
 /* Creates a user if old is null. Sends only the changed fields. */
 async function edit(page, old = null) {
   const name = el("input", { required: true, autocomplete: "off", autocapitalize: "off" });
@@ -31,6 +39,7 @@ async function edit(page, old = null) {
     // The same request would change an existing user.
     if (!old && (await get("users")).users.some((other) => other.name === body.name))
       throw new Error("A user with this name already exists.");
+    if (old) await checkExists(old);
     if (password.value) body.password = password.value;
     if (groups.value !== groups.defaultValue)
       body.groups = groups.value.split(/[, ]+/).filter(Boolean).map(Number);
@@ -39,11 +48,11 @@ async function edit(page, old = null) {
       if (ids.uid.value) body.uid = Number(ids.uid.value);
       if (gid) body.gid = Number(gid);
     }
-    await send("POST", "users", body);
+    if (!await confirmIfNeeded("Lock yourself out?", await locksOut([], [], body) ? [LOCKOUT] : [],
+      "Save anyway", () => send("POST", "users", body))) throw new Error("Nothing was changed.");
   };
   const isDone = await openDialog(old ? `Edit ${old.name}` : "New user", [
-    old ? await selfNote(old, "Other IDs or groups can take your permissions away.")
-      : field("Name", name),
+    !old && field("Name", name),
     field("Password", password,
       old ? "Leave it empty to keep the password." : "Optional. You can create a token later."),
     field("Groups", groups, "Numeric group IDs, separated by commas."),
@@ -63,6 +72,7 @@ async function createToken(page, entry) {
   const submit = async () => {
     if (entry.credentials.includes(`token.${label.value}`))
       throw new Error("The user already has a token with this label. Revoke it first.");
+    await checkExists(entry);
     ({ token } = await send("POST", "users", { name: entry.name, generate_token: label.value }));
   };
   if (!await openDialog(`New token for ${entry.name}`,

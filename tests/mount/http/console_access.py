@@ -163,8 +163,19 @@ def sign_in_after_mistakes(page: Browser) -> None:
 
 
 def refuse_lockout(page: Browser) -> None:
+    write("users", "eve\n")
+    write("acls", "allow Group:2000 all cluster\n")
+    visit(page, "#/access/users", "eve")
+    submit(page, "Edit anna", {"Groups": ""}, "Save changes", "Lock yourself out?")
+    page.click("Cancel")
+    page.see("Nothing was changed")
+    page.click("Cancel")
+    page.click("Edit eve")
+    write("users", "remove eve\n")
+    submit(page, "", {"Groups": "7"}, "Save changes", "has been removed or replaced")
+    page.click("Cancel")
     rule = "allow User:anna all cluster"
-    write("acls", rule + "\n")
+    write("acls", rule + "\nremove allow Group:2000 all cluster\n")
     visit(page, "#/access/acls", "ACLs; showing")
     page.fill("Search ACLs", rule)
     submit(page, "Edit " + rule, {"Principal": "User:bob"}, "Save changes", "Lock yourself out?")

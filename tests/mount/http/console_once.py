@@ -118,6 +118,21 @@ def check_queue_reset():
     page.miss("discards the unfinished jobs")
     assert_eq(0, committed("q", "t"))
 
+    # Jobs that arrive while a dialog is open are not discarded unseen.
+    page.go("#/groups/q")
+    page.click("Reset offsets")
+    page.fill("Reset to", "the end")
+    append("t/0", b"late\n")
+    page.click("Reset")
+    page.see("Offsets reset")
+    assert_eq(2, committed("q", "t"))
+    page.click("Delete")
+    append("t/0", b"later\n" * 4)
+    page.click("Delete group")
+    page.see("The queue has 5 unfinished jobs")
+    page.click("Delete group")
+    page.see("Deleted group q")
+
 
 def create(name, days, is_indexed=False):
     for label, value in ("Name", name), ("Partitions", "2"), ("Retention (days)", days):

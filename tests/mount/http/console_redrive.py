@@ -37,7 +37,7 @@ def freeze(page):
     page.js("""const real = fetch;
         const thawed = new Promise((done) => { window.thaw = done; });
         window.fetch = async (url, options) => {
-          if (options?.method !== "POST") await thawed;
+          if (options?.method !== "POST" && !url.endsWith(".dlq")) await thawed;
           return real(url, options);
         };""")
 
@@ -84,6 +84,7 @@ with Broker():
         see_soon(anna, "At least 500 pending records")
         anna.click("Redrive all")
         see_soon(anna, "Redrove 512 of 600 records so far")
+        anna.miss("pending record")
         anna.go("healthz")
         see_soon(bob, "Redrove 512 of 600 records so far")
         anna.go(PAGE)
@@ -95,4 +96,21 @@ with Broker():
         set_quotas(f"user={ANNA} producer_byte_rate=100000000")
         see_soon(bob, "Redrove 88 records.")
         bob.see("0 pending records")
+        assert_sent(*range(620))
+
+        # A row of a topic that was replaced sends nothing, and then shows the new record.
+        def replace_letters(first):
+            os.rmdir(topic("workers.dlq"))
+            make_topic("workers.dlq")
+            add_letters(first, first + 1)
+
+        replace_letters(700)
+        see_soon(bob, "1 pending record.")
+        freeze(bob)
+        replace_letters(900)
+        bob.click("Redrive")
+        bob.see("deleted and created again, so nothing was redriven")
+        bob.js("thaw()")
+        wait_until(lambda: bob.js("return document.querySelector('tr.record')?.children[3]"
+                                  ".textContent") == "900")
         assert_sent(*range(620))

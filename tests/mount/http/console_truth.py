@@ -194,6 +194,22 @@ def check_keys():
     await_shown(page, ["old site1.dev003", "new site1.dev003"])
 
 
+def check_traffic():
+    """A topic that appears with old records, as after a restore, adds no traffic."""
+    def total_after(is_listed):
+        return wait_until(lambda: page.js("""const [isListed] = arguments;
+            return import("./samples.js").then(({ lastSample }) =>
+              "recordsIn/fleet" in lastSample().series === isListed && [lastSample().recordsIn])""",
+                                          is_listed), 30)
+
+    total_after(True)
+    os.rmdir(topic("fleet"))
+    before = total_after(False)
+    entry, = (one for one in web.get("trash").json["topics"] if one["name"] == "fleet")
+    assert web.post(f"trash/topics/{entry['entry']}/restore", {}).status < 300
+    assert_eq(before, total_after(True))
+
+
 def check_layout():
     name = "x" * 249
     make_topic(name)
@@ -221,4 +237,5 @@ with (Broker("--set", "log.cleaner.backoff.ms=20", "--set", "log.retention.check
     check_compacted()
     check_kafka_group()
     check_keys()
+    check_traffic()
     check_layout()
