@@ -23,9 +23,10 @@ TAB, ENTER, ESCAPE = "\ue004", "\ue007", "\ue00c"
 
 
 def faults(page):
-    """Returns the axe-core violations as [rule, element]."""
+    """Returns the axe-core violations as [rule, element], once no color is changing."""
     return page.js_async("""const done = arguments[0];
-        axe.run().then(({ violations }) => done(violations.flatMap((found) =>
+        Promise.allSettled(document.getAnimations().map((one) => one.finished))
+          .then(() => axe.run()).then(({ violations }) => done(violations.flatMap((found) =>
             found.nodes.map((node) => [found.id, node.html.slice(0, 200)]))))""")
 
 
