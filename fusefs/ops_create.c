@@ -62,8 +62,8 @@ static void refuse_create(struct fs_req *req, const struct where *w, const char 
 						    : "cannot create files here");
 }
 
-/* Of a schema or a value the kernel is told that there is no such call. From then on, for all
- * names, it makes a file by mknod and opens it as any other, so that an open file always has a name
+/* For a schema or a value, the reply says that CREATE is not implemented. From then on, the kernel
+ * creates every file with mknod and opens it as usual, so an open file always has a name
  * of its own. */
 void op_create(struct fs_req *req, const struct where *w)
 {

@@ -1,5 +1,5 @@
 /*
- * What a replica knows about the age of its records, for key.ttl.ms, and the format of the file
+ * The ages of a replica's records, which key.ttl.ms needs, and the format of the file
  * `key-times` that stores it (docs/internals/disk-format.md).
  *
  * A record's timestamp is the producer's choice, and the log has no time of the append. So a

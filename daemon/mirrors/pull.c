@@ -159,7 +159,7 @@ static bool has_old_tail(struct pull *p, const struct mirror_demotion *d)
 	return epoch >= 0 && epoch <= d->sealed_epoch;
 }
 
-/* The source goes on without being asked, so its last known end would understate the lag. */
+/* A paused link does not poll its source, so the last known end would understate the lag. */
 static void pause_pull(struct pull *p)
 {
 	set_phase(p, PULL_IDLE);

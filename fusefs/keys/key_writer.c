@@ -3,9 +3,9 @@
  * memory. fsync() and the last close() append its whole contents as one record, so a reader never
  * sees a part of a value. After any failure, the file stores nothing more.
  *
- * The kernel sends FLUSH for every descriptor, and nobody waits for RELEASE. A FLUSH stores the
- * value if it is known to be the last one, so that close() can wait for the record and report a
- * failure. Otherwise RELEASE stores it.
+ * The kernel sends FLUSH for every descriptor, and does not wait for RELEASE. A FLUSH stores
+ * the value if it is known to be the last one, so that close() can wait for the record and report
+ * a failure. Otherwise RELEASE stores it.
  *
  * The relay has a copy of the contents and of struct writer_state. A write names its position, so
  * replaying one is harmless.

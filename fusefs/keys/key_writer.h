@@ -22,7 +22,7 @@ MUST_CHECK bool key_writer_truncate(struct fs_req *req, struct handle *h, uint64
  * if the client still has the bytes. */
 void key_writer_discard(struct fs *fs, struct handle *h, const char *cause);
 
-/* What a thin mount needs to continue the file on another connection (socket/thin_state.c). */
+/* The state that lets a thin mount continue the file on a new connection (socket/thin_state.c). */
 struct key_writer_progress {
 	size_t held_len; /* the bytes that it must write again */
 	bool is_lost;	 /* it cannot */

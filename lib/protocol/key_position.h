@@ -1,6 +1,6 @@
 /*
- * Where a reader of keys/%PREFIX%/values.json stands. A client of the socket can start such a file
- * at a position, and ask for its current one (files.h). Numbers are little-endian.
+ * The position of a reader of keys/%PREFIX%/values.json. A client of the socket can start such a
+ * file at a position, and ask for its current one (files.h). Numbers are little-endian.
  *
  *	u8 flags, u32 page size, u16 length of `after`, after, u64 for each partition
  */

@@ -1,8 +1,8 @@
 /*
  * Identifies the records that an erasure removes, without the text of their key.
  *
- * A key is known by a 128-bit hash. Its seed is chosen at the erasure, so nobody can have stored
- * another key with the same hash on purpose. A short hash without a seed finds the candidates, so
+ * A key is known by a 128-bit hash. Its seed is chosen at the erasure, so a writer cannot
+ * prepare another key with the same hash. A short hash without a seed finds the candidates, so
  * that a record costs one hash however many erasures are pending.
  */
 #ifndef TOPICFS_RECORD_ERASED_H

@@ -19,7 +19,7 @@
 #define KEY_SPAN_LEN 48U
 #define KEY_SPAN_RECORDS 64U
 
-/* What a file's name says: it indexes the offsets [start, end). */
+/* The fields of a file's name. The file indexes the offsets [start, end). */
 struct key_file_id {
 	int64_t start, end;
 	uint64_t salt;
@@ -33,7 +33,7 @@ struct key_place {
 	uint32_t meta_pos; /* 0: there is no such batch */
 };
 
-/* What an index knows about its part of the log, besides the entries. */
+/* Describes the part of the log that an index covers. */
 struct key_coverage {
 	struct key_place last;
 	int64_t unknown_start, unknown_end; /* includes all records whose keys it may lack */

@@ -5,7 +5,7 @@
 #define SPAN_BYTES (4U * KIB)
 /* A table covers at most this much of the log, which must be read again after a crash. */
 #define TABLE_LOG_BYTES ((uint64_t)64 * MIB)
-/* What opening another segment adds to that. */
+/* Opening another segment counts as this many bytes. */
 #define SEGMENT_LOG_BYTES (64U * KIB)
 /* This bounds the pause for sorting and writing long keys. */
 #define TABLE_NAME_BYTES ((size_t)2 * MIB)

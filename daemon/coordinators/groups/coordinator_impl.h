@@ -656,7 +656,7 @@ struct letter_origin {
 	uint32_t partition; /* UINT32_MAX: unknown */
 };
 /* Removes the headers of the last rejection. *ret borrows from `letter` and `headers`. Fails with
- * -ENOMSG if the record is no dead letter, or with -ENOMEM. */
+ * -ENOMSG if the record is not a dead letter, or with -ENOMEM. */
 MUST_CHECK int letter_unwrap(const struct record *letter, struct buf *headers,
 			     struct letter_origin *ret_origin, struct record *ret);
 

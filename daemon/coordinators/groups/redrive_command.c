@@ -121,7 +121,7 @@ static int check_letters(struct request *q, const struct coord_group *g, struct 
 	int64_t budget = REDRIVE_ROUND_BYTES;
 	int err = find_ends(q, why);
 
-	/* Another run has come first, and may have sent some of the dead letters. */
+	/* Another run started first, and may have sent some of the dead letters. */
 	if (q->run.id != id) {
 		q->run.id = id;
 		q->run.total = q->checked_cnt = 0;

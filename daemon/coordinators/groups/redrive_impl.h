@@ -3,16 +3,16 @@
  * It is a dead letter in the other direction (coordinator_letter.c), for many records at a time.
  *
  * The coordinator of the group TOPIC.redrive does the work, and that group's offsets are the
- * *marks* of what has been sent (redrive_marks.h). A topic has one run at a time, whoever asks.
+ * *marks* of what has been sent (redrive_marks.h). A topic has one run at a time, for all users.
  *
  *   redrive_command.c   A *request* reads all unmarked dead letters, checks the caller's permission
  *                       for each target, and then stores a run. Until then it has no effect.
  *   redrive_job.c       A *job* works through the run, one step at a time. It plans each step with
  *                       the permissions and settings of that moment.
- *   redrive_step.c      A step goes through the commit engine. Its record is the decision. One
- * batch then marks the dead letters and removes the decision. redrive_state.c     Stores and loads
- * these records, and renders the status. redrive_target.c    Decides whether and where a dead
- * letter can be sent.
+ *   redrive_step.c      A step goes through the commit engine. Its record is the decision.
+ *                       One batch then marks the dead letters and removes the decision.
+ *   redrive_state.c     Stores and loads these records, and renders the status.
+ *   redrive_target.c    Finds and checks the partition that a dead letter is sent to.
  *
  * A new coordinator first finishes the stored step, and then repeats the run from its start. The
  * marks make that harmless, so no position is stored.
@@ -77,8 +77,8 @@ struct redrive_job {
 /* redrive_target.c */
 /*
  * Finds the partition to which `who` would send a record, and the size of what it would get. Fails
- * with -ENOMSG if the record is no dead letter, and with -EACCES or -ENOMEM. Any other error means
- * that this dead letter cannot be sent as things are. `headers` is scratch space.
+ * with -ENOMSG if the record is not a dead letter, and with -EACCES or -ENOMEM. Any other error
+ * means that this dead letter cannot be sent as things are. `headers` is scratch space.
  */
 MUST_CHECK int redrive_find_target(struct coordinator *c, const struct identity *who,
 				   const struct record *rec, struct buf *headers,

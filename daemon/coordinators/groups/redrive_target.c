@@ -1,4 +1,4 @@
-/* Decides whether and where a dead letter can be redriven. */
+/* Finds and checks the partition that a dead letter is sent to. */
 #include "daemon/coordinators/groups/redrive_impl.h"
 
 #include "lib/base/hash.h"

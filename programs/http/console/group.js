@@ -135,7 +135,7 @@ function lagTile(rows) {
     plural(rows.length, "partition") + (age ? `, ${span(age)} old` : ""));
 }
 
-/* What a reset does to these rows of the lag. */
+/* Describes the effect of a reset on these rows of the lag. */
 function resetEffect({ queue }, rows) {
   const sum = (...names) => rows.reduce((all, row) =>
     all + names.reduce((part, name) => part + (row[name] ?? 0), 0), 0);

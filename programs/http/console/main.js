@@ -117,7 +117,7 @@ async function keepShown(look, page) {
     let nodes = null, failure = null;
     const begin = performance.now();
     banner.onAsked();
-    // The previous page must not stand in for this one for long.
+    // If this page loads slowly, the previous one must not stay on the screen.
     const waiting = isFirst && setTimeout(() => page.signal.aborted
       || update(main, el("h1", {}, "Waiting for the server …")), SLOW_MS);
     try {

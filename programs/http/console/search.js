@@ -37,7 +37,7 @@ async function selectionOf(topic, what) {
     filter: partition === null ? filter : `${filter} and partition = ${partition}` };
 }
 
-/* Where the next page of a search starts. A stream that resumes at an ID does not merge the
+/* Returns the start of a search's next page. A stream that resumes at an ID does not merge the
  * partitions by time, so it starts again at the time of the last match. That is not after any
  * partition's next record, and `next` says which records to skip. */
 function continuation({ from, isMerged }, selection, { after, time }) {
@@ -53,7 +53,7 @@ export async function* search(topic, what, earlier = { seen: 0, found: 0, after:
   const to = isLive ? null : what.to ?? "latest", selection = await selectionOf(topic, what);
   const start = continuation(what, selection, earlier), next = new Map(earlier.next);
   let { seen, found, after, instance, time } = earlier, records = [], reportedAt = 0, isEnd = false;
-  // What is scanned again cannot be counted.
+  // Some records are scanned again, so their total is unknown.
   if (after !== start.after) seen = NaN;
   const report = () => {
     const news = { records, seen, found, after, instance, time, next, isEnd,

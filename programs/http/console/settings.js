@@ -39,7 +39,7 @@ function mayShrink(before, after) {
   return !(limit(after) >= limit(before));
 }
 
-/** What changing this setting destroys, or null. */
+/** Returns the warning for a change of this setting, or null. */
 function risk(name, before, after) {
   const shrinks = mayShrink(before[name], after[name]);
   const adds = (policy) => hasPolicy(after, policy) && !hasPolicy(before, policy);

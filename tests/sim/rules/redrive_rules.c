@@ -169,7 +169,7 @@ static void the_coordinators_are_spread(struct program *p)
 	everybody_asks_at_once(p);
 }
 
-/* Nobody repeats the command. The coordinator fails before and during the appends of a run's second
+/* The command is sent once. The coordinator fails before and during the appends of a run's second
  * step, and during those of its first. */
 static void crash_at_each_moment(struct program *p, bool loses_power)
 {
