@@ -12,12 +12,15 @@
 
 const char *find_mount(const struct bridge_options *bridge, char *ret, size_t len)
 {
-	FILE *f = bridge->urls ? NULL : setmntent("/proc/self/mounts", "re");
 	unsigned found = 0;
+	FILE *f;
 
 	*ret = '\0';
+	if (bridge_urls(bridge))
+		return NULL;
+	f = setmntent("/proc/self/mounts", "re");
 	if (!f)
-		return bridge_urls(bridge) ? NULL : "cannot read /proc/self/mounts";
+		return "cannot read /proc/self/mounts";
 	for (const struct mntent *m; (m = getmntent(f));) {
 		if (strcmp(m->mnt_type, FS_TYPE) != 0 || !strcmp(m->mnt_fsname, THIN_SOURCE))
 			continue;
@@ -27,9 +30,9 @@ const char *find_mount(const struct bridge_options *bridge, char *ret, size_t le
 	endmntent(f);
 	if (found > 1)
 		return "found several topicfs mounts; pass the path of one";
-	return found || bridge_urls(bridge) ? NULL
-					    : "no topicfs mount found; pass the path of a broker, "
-					      "or --url in place of a thin mount";
+	return found ? NULL
+		     : "no topicfs mount found; pass the path of a broker, "
+		       "or --url in place of a thin mount";
 }
 
 bool find_mount_is_thin(const char *path)

@@ -50,12 +50,11 @@ def check_top_and_health():
         urls = f"https://127.0.0.1:{hung.getsockname()[1]},{gateway.url}"
         _, text = topicfs("health", "--print-ok", "--url", urls, status=None)
         assert text and b"unreachable" not in text, text
-        # In this mount namespace, the command finds no mount.
-        _, text = run("unshare", "--mount", "sh", "-c", 'umount -aclt fuse.topicfs; exec "$@"',
-                      "sh", *NOBODY, "health", "--print-ok", status=None, cwd="/",
-                      env={"TOPICFS_URL": urls.replace(",", " ")})
+        _, text = topicfs("health", "--print-ok", status=None,
+                          env={"TOPICFS_URL": urls.replace(",", " ")})
         assert text and b"unreachable" not in text, text
-    assert DEAD.encode() not in topicfs("health", status=None, env={"TOPICFS_URL": DEAD})[1]
+    # A healthy mount on this machine must not hide that the named cluster is down.
+    assert b"broker-unreachable" in topicfs("health", status=2, env={"TOPICFS_URL": DEAD})
 
 
 def check_choice_of_broker():
