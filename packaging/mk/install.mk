@@ -9,14 +9,14 @@ COMPDIR := $(PREFIX)/share/bash-completion/completions
 UNITDIR := $(PREFIX)/lib/systemd/system
 
 .PHONY: install
-install: setup ## install binaries, man page, completion, unit; [PREFIX=/usr/local] [DESTDIR=]
+install: setup ## install binaries, man pages, completion, unit; [PREFIX=/usr/local] [DESTDIR=]
 	@$(MAKE) $(BUILD) all
 	install -D -m 755 $(B)/topicfs "$(DESTDIR)$(BINDIR)/topicfs"
 	install -D -m 755 $(B)/topicfs-http "$(DESTDIR)$(LIBEXECDIR)/topicfs-http"
 	install -D -m 755 $(B)/topicfs-kafka "$(DESTDIR)$(LIBEXECDIR)/topicfs-kafka"
 	install -D -m 755 $(B)/topicfs-bucket "$(DESTDIR)$(LIBEXECDIR)/topicfs-bucket"
 	install -D -m 755 $(B)/topicfs-mirror "$(DESTDIR)$(LIBEXECDIR)/topicfs-mirror"
-	install -D -m 644 docs/topicfs.1 "$(DESTDIR)$(MANDIR)/man1/topicfs.1"
+	install -D -m 644 -t "$(DESTDIR)$(MANDIR)/man1" docs/topicfs.1 docs/topicfs-http.1
 	install -D -m 644 docs/topicfs.bash "$(DESTDIR)$(COMPDIR)/topicfs"
 	sed 's|@BINDIR@|$(BINDIR)|g' docs/topicfs.service.in >$(B)/topicfs.service
 	install -D -m 644 $(B)/topicfs.service "$(DESTDIR)$(UNITDIR)/topicfs.service"
@@ -26,7 +26,8 @@ uninstall: ## remove the installed files; keeps data and settings
 	rm -f "$(DESTDIR)$(BINDIR)/topicfs" "$(DESTDIR)$(LIBEXECDIR)/topicfs-http" \
 		"$(DESTDIR)$(LIBEXECDIR)/topicfs-kafka" "$(DESTDIR)$(LIBEXECDIR)/topicfs-bucket" \
 		"$(DESTDIR)$(LIBEXECDIR)/topicfs-mirror" "$(DESTDIR)$(MANDIR)/man1/topicfs.1" \
-		"$(DESTDIR)$(COMPDIR)/topicfs" "$(DESTDIR)$(UNITDIR)/topicfs.service"
+		"$(DESTDIR)$(MANDIR)/man1/topicfs-http.1" "$(DESTDIR)$(COMPDIR)/topicfs" \
+		"$(DESTDIR)$(UNITDIR)/topicfs.service"
 
 .PHONY: image
 image: setup ## build the container image build/topicfs-image.tar; [ARCH=arm64]
@@ -42,10 +43,9 @@ image-index: setup ## build one image for amd64 and arm64, build/topicfs-index.t
 		build/topicfs-index.tar
 
 .PHONY: dist
-dist: setup ## build build/topicfs-VERSION-linux-ARCH.tar.gz for amd64 and arm64, or for [ARCH=]
+dist: setup ## build build/topicfs-VERSION-linux-ARCH.tar.gz for this machine, or for [ARCH=arm64]
 	@packaging/tools/setup dist
-	@for arch in $(or $(ARCH),$(ARCHES)); do \
-		$(MAKE) $(BUILD) ARCH=$$arch archive || exit; done
+	@$(MAKE) $(BUILD) archive
 
 .PHONY: archive
 archive: all $(B)/launcher
