@@ -1,7 +1,7 @@
 # The command line and the broker's settings.
 FOLDERS += daemon/config
 daemon/config_SRC := cluster_list.c config.c environment.c options.c options_backup.c \
-	options_broker.c options_thin.c options_work.c version.c
+	options_broker.c options_directory.c options_thin.c options_work.c version.c
 daemon/config_USES := raft/metadata lib/net/address.h programs/bucket/core/settings.h \
 	programs/bridge/options.h
 daemon/config_CHECKS := service_settings

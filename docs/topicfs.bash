@@ -12,7 +12,7 @@ _topicfs()
 	cur=${COMP_WORDS[COMP_CWORD]}
 	prev=${COMP_WORDS[COMP_CWORD - 1]}
 	commands='broker mount cert rescue restore verify dump file work reload bench top http kafka'
-	commands+=' pipe prepare-stop health sandbox'
+	commands+=' init pipe prepare-stop health sandbox'
 	COMPREPLY=()
 
 	if ((COMP_CWORD == 1)); then
@@ -52,7 +52,8 @@ _topicfs()
 	esac
 
 	case $command in
-	broker) options='--mount --data --socket --kafka --http --users --client-ca --security --tokens --anonymous --max-connections --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --from-env --help' ;;
+	init) options='--add --help' ;;
+	broker) options='--dir --mount --data --socket --kafka --http --users --client-ca --security --tokens --anonymous --max-connections --tls-cert --tls-key --advertise --node --rack --listen --cluster --certs --config --set --log-level --from-env --help' ;;
 	mount) options='--mount --allow-other --bootstrap --bucket --snapshot --certs --name --config --set --log-level --from-env --help' ;;
 	cert) options='--days --uids --gids --help' ;;
 	rescue) options='--yes --from --ignore-bucket --config --set --help' ;;

@@ -9,8 +9,7 @@
 
 static_assert(sizeof((struct cluster_entry){ 0 }.address) > ADDRESS_NAME_MAX, "an address fits");
 
-/* Parses the entry at *at, and advances *at to the next one. */
-static int next_entry(const char **at, struct cluster_entry *ret, char ret_sentence[SENTENCE_MAX])
+int cluster_list_next(const char **at, struct cluster_entry *ret, char ret_sentence[SENTENCE_MAX])
 {
 	const char *text = *at;
 	size_t len = strcspn(text, ","), digit_cnt = strspn(text, "0123456789");
@@ -44,7 +43,7 @@ int cluster_list_check(const char *list, uint32_t node, const char *listen,
 			ret_sentence,
 			"--cluster requires --listen HOST:PORT, the address of this broker");
 	for (const char *at = list; *at;) {
-		int err = next_entry(&at, &e, ret_sentence);
+		int err = cluster_list_next(&at, &e, ret_sentence);
 
 		if (err)
 			return err;
@@ -83,7 +82,7 @@ int cluster_list_find_host(const char *list, const char *host, struct cluster_en
 	size_t len = strcspn(host, ".");
 
 	for (const char *at = list; *at;) {
-		int err = next_entry(&at, &e, ret_sentence);
+		int err = cluster_list_next(&at, &e, ret_sentence);
 
 		if (err)
 			return err;

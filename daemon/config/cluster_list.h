@@ -12,6 +12,9 @@ struct cluster_entry {
 	char address[256];
 };
 
+/* Parses the entry at *at, and advances *at to the next one. */
+MUST_CHECK int cluster_list_next(const char **at, struct cluster_entry *ret,
+				 char ret_sentence[SENTENCE_MAX]);
 /* Checks that a list, unless it is empty, names each broker once, and this one at its address. */
 MUST_CHECK int cluster_list_check(const char *list, uint32_t node, const char *listen,
 				  char ret_sentence[SENTENCE_MAX]);

@@ -32,6 +32,8 @@ int cmd_prepare_stop(const char *broker);
 int cmd_bench(int argc, char **argv);
 /* Certificates for brokers. argv[0] is "cert"; parses its own arguments. */
 int cmd_cert(int argc, char **argv);
+/* Writes the directories of a new cluster, or of more brokers. Parses its own arguments. */
+int cmd_init(int argc, char **argv);
 /* File operations without a mount. argv has the arguments that follow the options. */
 int cmd_file(const struct bridge_options *bridge, int argc, char **argv);
 /* Runs a command for each record of a queue. Returns 0 after SIGTERM or SIGINT, or 1. */

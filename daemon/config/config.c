@@ -213,7 +213,7 @@ static int read_fd(int fd, struct buf *b)
 	return -EFBIG;
 }
 
-static int read_file(const char *path, struct buf *b)
+int config_read_file(const char *path, struct buf *b)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	int err = fd < 0 ? -errno : read_fd(fd, b);
@@ -230,7 +230,7 @@ static int read_kept(int fd, const char *path, struct buf *b)
 
 	if (err || b->len)
 		return err;
-	err = read_file(path, b);
+	err = config_read_file(path, b);
 	/* An empty file is kept, too. */
 	buf_put(b, "\n", 1);
 	if (!err)
@@ -248,7 +248,7 @@ int config_read(struct config *c, const char *path, char ret_sentence[SENTENCE_M
 	int err;
 
 	buf_init(&b);
-	err = kept ? read_kept((int)strtol(kept, NULL, 10), path, &b) : read_file(path, &b);
+	err = kept ? read_kept((int)strtol(kept, NULL, 10), path, &b) : config_read_file(path, &b);
 	if (err) {
 		sentence_refuse(ret_sentence, "cannot read %s: %s", path, strerror(-err));
 	} else {

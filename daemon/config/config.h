@@ -58,6 +58,8 @@ MUST_CHECK int config_parse(struct config *c, const char *text, size_t len,
 /* Reads the file at path, or what CONFIG_KEPT_ENV has of it, and parses it. Errors of open and read
  * too, with a sentence. */
 MUST_CHECK int config_read(struct config *c, const char *path, char ret_sentence[SENTENCE_MAX]);
+/* Appends the contents of a file. Fails with -EFBIG above CONFIG_FILE_MAX. */
+MUST_CHECK int config_read_file(const char *path, struct buf *b);
 /* Adds "io_uring,o_direct,splice,supervisor" (any of them; "" none) to io_refuse. -EINVAL with a
  * sentence. */
 MUST_CHECK int config_refuse(struct config *c, const char *list, size_t len,

@@ -23,7 +23,7 @@ struct variable {
 static bool has_variable(const struct option *o)
 {
 	return strcmp(o->name, "help") != 0 && strcmp(o->name, "set") != 0 &&
-	       strcmp(o->name, "from-env") != 0;
+	       strcmp(o->name, "from-env") != 0 && strcmp(o->name, "dir") != 0;
 }
 
 static void name_of(const struct option *o, char ret[ENVIRONMENT_NAME_MAX])

@@ -216,7 +216,21 @@ static void parse_health(struct parse *p, int argc, char **argv)
 	"  --snapshot S   the newest snapshot that starts with S in 'topicfs restore --list'\n"
 
 static const struct subcommand subcommands[] = {
-	{ "broker", "--data DIR [--mount DIR] [OPTION]...",
+	{ "init", "[--add] HOST...", "Write the configuration of a cluster with TLS and logins",
+	  "Creates the directories 1, 2 and so on, one for each HOST, and the directory admin.\n"
+	  "Copy each numbered directory to its host, and run topicfs broker --dir there. Keep\n"
+	  "admin secret, because it has the administrator's password and the keys that issue\n"
+	  "certificates. HOST is the IP address or name that brokers and clients connect to.\n"
+	  "Repeat a host to run several brokers on it. Nothing is ever overwritten.\n"
+	  "\n"
+	  "Example:\n"
+	  "  topicfs init 10.0.0.1 10.0.0.2 10.0.0.3\n"
+	  "  topicfs init --add 10.0.0.4\n"
+	  "\n"
+	  "  --add          write directories for more brokers of the cluster in "
+	  "./admin\n" HELP_ONLY,
+	  parse_nothing, SERVE, COMMAND_INIT },
+	{ "broker", "--dir DIR|--data DIR [--mount DIR] [OPTION]...",
 	  "Run a broker and mount its topics as directories", broker_help, parse_broker, SERVE,
 	  COMMAND_BROKER },
 	{ "mount", "--mount DIR --url URL,...|--bootstrap HOST:PORT,...|--bucket URL [OPTION]...",
@@ -536,9 +550,13 @@ void options_parse(int argc, char **argv, const char *refuse_env, FILE *out, FIL
 	};
 
 	*ret = (struct options){ .command = COMMAND_NONE };
-	if (argc < 2)
-		parse_fail(&p, "a command is missing");
-	else if (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h"))
+	if (argc < 2) {
+		print_global_help(err);
+		ret->status = EXIT_USAGE;
+		return;
+	}
+	p.program = argv[0];
+	if (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h"))
 		print_global_help(out);
 	else if (!strcmp(argv[1], "help"))
 		parse_help(&p, argc - 1, argv + 1);

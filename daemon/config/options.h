@@ -27,6 +27,7 @@ enum command {
 	COMMAND_DUMP,
 	COMMAND_BENCH,
 	COMMAND_CERT,
+	COMMAND_INIT,
 	COMMAND_TOP,
 	COMMAND_BESIDE,
 	COMMAND_RELOAD,
@@ -143,8 +144,11 @@ struct options {
 	struct work_options work;
 	struct pipe_options pipe;
 	struct sandbox_options sandbox;
-	int argc; /* of BENCH, CERT and HTTP: what follows, argv[0] is the command */
+	int argc; /* of BENCH, CERT, INIT and HTTP: what follows, argv[0] is the command */
 	char **argv;
+	/* The whole command line, with the options from the file in place of --dir, or NULL without
+	 * --dir. It is never freed. */
+	char **expanded;
 	/* Storage for strings of the broker's options. */
 	struct cluster_entry host_entry;
 	char kafka_list[OPTION_LIST_MAX], advertise_list[OPTION_LIST_MAX];

@@ -11,6 +11,7 @@ const struct option broker_table[] = {
 	{ "help", no_argument, NULL, OPT_HELP },
 	{ "mount", required_argument, NULL, OPT_MOUNT },
 	{ "data", required_argument, NULL, OPT_DATA },
+	{ "dir", required_argument, NULL, OPT_DIR },
 	{ "socket", required_argument, NULL, OPT_SOCKET },
 	{ "kafka", required_argument, NULL, OPT_KAFKA },
 	{ "http", required_argument, NULL, OPT_HTTP },
@@ -40,6 +41,8 @@ const struct option broker_table[] = {
 	"                       TOPICFS_LOG_LEVEL and TOPICFS_SET_NUM_PARTITIONS\n"
 
 const char broker_help[] =
+	"  --dir DIR            read options from DIR/options and settings from DIR/broker.conf;\n"
+	"                       topicfs init writes such a directory\n"
 	"  --data DIR           data directory; created if missing\n"
 	"  --mount DIR          mount point; created if missing. Without it, the broker needs\n"
 	"                       neither /dev/fuse nor privileges, and serves only its socket\n"
@@ -63,6 +66,7 @@ const char broker_help[] =
 	"  --help\n"
 	"\n"
 	"Example:\n"
+	"  topicfs broker --dir 1\n"
 	"  topicfs broker --mount mnt --data data --set num.partitions=3\n"
 	"  topicfs broker --data data --kafka default --http default\n"
 	"\n"
@@ -377,6 +381,8 @@ void parse_broker(struct parse *p, int argc, char **argv)
 	struct broker_options *b = &p->ret->broker;
 	struct broker_sources sources;
 
+	if (!parse_expand_directory(p, &argc, &argv))
+		return;
 	begin_broker(p, argc, &sources);
 	if (take_broker_options(p, broker_table, argc, argv, &sources)) {
 		if (!b->data)

@@ -8,9 +8,10 @@
 /* The state of parsing one command line. */
 struct parse {
 	FILE *out, *err;
+	char *program;		/* argv[0] */
 	const char *name;	/* of the subcommand, "" before it is known */
 	const char *refuse_env; /* the value of CONFIG_REFUSE_ENV, or NULL */
-	const char *variable;	/* the environment variable that is being parsed, or NULL */
+	const char *variable;	/* the environment variable or line that is being parsed, or NULL */
 	bool has_url_option, has_secret; /* see parse_next() */
 	enum command command;		 /* of the subcommand, if several share a parser */
 	struct options *ret;
@@ -21,6 +22,7 @@ enum long_option {
 	OPT_HELP = 256,
 	OPT_MOUNT,
 	OPT_DATA,
+	OPT_DIR,
 	OPT_NODE,
 	OPT_LISTEN,
 	OPT_CLUSTER,
@@ -125,6 +127,11 @@ void parse_mount(struct parse *p, int argc, char **argv);
 MUST_CHECK bool parse_sources(struct parse *p, const struct broker_sources *sources);
 /* Sets remote.storage.url there. Returns false after parse_fail(). */
 MUST_CHECK bool parse_url(struct parse *p, const char *url);
+
+/* options_directory.c */
+/* If the broker's arguments have --dir, replaces them with p->ret->expanded, without the program's
+ * name. Returns false after parse_fail(). */
+MUST_CHECK bool parse_expand_directory(struct parse *p, int *argc, char ***argv);
 
 /* options_backup.c */
 extern const struct option restore_table[], verify_table[], rescue_table[];

@@ -7,7 +7,7 @@
 
 int main(int argc, char **argv)
 {
-	struct options o;
+	static struct options o;
 
 	bundle_init();
 	if (argc == 3 && !strcmp(argv[1], NOTIFIER_ARGUMENT))
@@ -19,7 +19,7 @@ int main(int argc, char **argv)
 		 * who waits there goes on when the setting is mended. */
 		return o.status == EXIT_USAGE && notify_has_kept() ? EXIT_FAILURE : o.status;
 	case COMMAND_BROKER:
-		return cmd_supervise(&o.broker, argv);
+		return cmd_supervise(&o.broker, o.expanded ? o.expanded : argv);
 	case COMMAND_MOUNT:
 		return cmd_mount(&o.broker, argv);
 	case COMMAND_THIN_MOUNT:
@@ -42,6 +42,8 @@ int main(int argc, char **argv)
 		return cmd_bench(o.argc, o.argv);
 	case COMMAND_CERT:
 		return cmd_cert(o.argc, o.argv);
+	case COMMAND_INIT:
+		return cmd_init(o.argc, o.argv);
 	case COMMAND_FILE:
 		return cmd_file(&o.bridge, o.argc, o.argv);
 	case COMMAND_WORK:

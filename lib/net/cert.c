@@ -25,17 +25,17 @@ static void pair_free(struct pair *p)
 	EVP_PKEY_free(p->key);
 }
 
-static bool print_error(const char *what)
+static int fail(const char *what, char ret_message[SENTENCE_MAX])
 {
 	const char *reason = errno ? strerror(errno) : ERR_reason_error_string(ERR_peek_error());
 
-	fprintf(stderr, "topicfs cert: %s: %s\n", what, reason ? reason : "unknown error");
-	return false;
+	return sentence_fail(ret_message, -EIO, "%s: %s", what, reason ? reason : "unknown error");
 }
 
 /* ---- Files ---- */
 
-static bool write_pem(const char *dir, const char *name, const char *ending, const struct pair *p)
+static int write_pem(const char *dir, const char *name, const char *ending, const struct pair *p,
+		     char ret_message[SENTENCE_MAX])
 {
 	bool is_key = !strcmp(ending, "key"), is_good;
 	char path[4096], new[4100];
@@ -48,12 +48,19 @@ static bool write_pem(const char *dir, const char *name, const char *ending, con
 	fd = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, is_key ? 0600 : 0644);
 	f = fd < 0 ? NULL : fdopen(fd, "w");
 	if (!f)
-		return print_error(new);
+		return fail(new, ret_message);
 	is_good = is_key ? PEM_write_PrivateKey(f, p->key, NULL, NULL, 0, NULL, NULL)
 			 : PEM_write_X509(f, p->cert);
 	is_good = !fclose(f) && is_good;
 	/* The rename is atomic, so a broker reads either the old file or the new one. */
-	return (is_good && !rename(new, path)) || print_error(path);
+	return is_good && !rename(new, path) ? 0 : fail(path, ret_message);
+}
+
+static int write_pair(const char *dir, const char *name, const struct pair *p,
+		      char ret_message[SENTENCE_MAX])
+{
+	return write_pem(dir, name, "key", p, ret_message)
+		       ?: write_pem(dir, name, "pem", p, ret_message);
 }
 
 static bool read_authority(const char *dir, struct pair *ret)
@@ -101,11 +108,6 @@ static bool set_serial(X509 *cert)
 	       ASN1_INTEGER_set_uint64(X509_get_serialNumber(cert), serial >> 1 | 1) == 1;
 }
 
-static bool is_node_id(const char *name)
-{
-	return *name >= '0' && *name <= '9';
-}
-
 /* If signer is NULL, this creates a self-signed CA certificate. */
 static bool make_pair(struct pair *p, const char *name, const char *hosts, long days,
 		      const struct id_scope *scope, const struct pair *signer)
@@ -133,30 +135,28 @@ static bool make_pair(struct pair *p, const char *name, const char *hosts, long 
 	       extend(p->cert, signer->cert, NID_subject_key_identifier, "hash") &&
 	       extend(p->cert, signer->cert, NID_authority_key_identifier, "keyid") &&
 	       (!hosts || extend(p->cert, signer->cert, NID_subject_alt_name, hosts)) &&
-	       (signer == p || is_node_id(name) || cert_scope_put(p->cert, scope)) &&
+	       (signer == p || cert_is_for_broker(name) || cert_scope_put(p->cert, scope)) &&
 	       X509_sign(p->cert, signer->key, EVP_sha256());
 }
 
-static bool find_authority(const char *dir, struct pair *ret)
+int cert_make_authority(const char *dir, char ret_message[SENTENCE_MAX])
 {
+	struct pair p = { 0 };
 	char path[4096];
+	int r;
 
-	if (read_authority(dir, ret))
-		return true;
+	if (mkdir(dir, 0700) && errno != EEXIST)
+		return fail(dir, ret_message);
 	/* A new CA would invalidate every certificate that the existing one has signed. */
 	snprintf(path, sizeof(path), "%s/ca.pem", dir);
-	if (!access(path, F_OK)) {
-		fprintf(stderr,
-			"topicfs cert: %s exists, but it or ca.key cannot be read; use the "
-			"directory that has both, or an empty one for a new CA\n",
-			path);
-		return false;
-	}
-	pair_free(ret);
-	*ret = (struct pair){ 0 };
-	if (!make_pair(ret, "topicfs", NULL, CERT_DAYS_MAX, NULL, NULL))
-		return print_error("ca.pem");
-	return write_pem(dir, "ca", "key", ret) && write_pem(dir, "ca", "pem", ret);
+	if (!access(path, F_OK))
+		return 0;
+	errno = 0;
+	r = make_pair(&p, "topicfs", NULL, CERT_DAYS_MAX, NULL, NULL)
+		    ? write_pair(dir, "ca", &p, ret_message)
+		    : fail(path, ret_message);
+	pair_free(&p);
+	return r;
 }
 
 static bool is_address(const char *host)
@@ -197,64 +197,34 @@ static bool put_hosts(const char *at, struct buf *out)
 	return true;
 }
 
-/* "11@db1.example.org" or "11@10.0.0.1"; "web1@10.0.0.9" for a mount; "kafka1@db1,localhost". */
-static bool make_one(const char *dir, const char *text, long days, const struct id_scope *scope,
-		     const struct pair *authority)
+int cert_issue(const struct cert_request *q, char ret_message[SENTENCE_MAX])
 {
-	const char *host = strchr(text, '@');
-	size_t len = host ? (size_t)(host - text) : 0;
-	struct pair p = { 0 };
+	const char *host = strchr(q->id, '@');
+	size_t len = host ? (size_t)(host - q->id) : 0;
+	struct pair authority = { 0 }, p = { 0 };
 	struct buf hosts = { 0 };
 	char name[65];
-	bool is_good;
+	int r;
 
-	if (!len || !is_name(text, len) || !put_hosts(host + 1, &hosts)) {
-		buf_fini(&hosts);
-		fprintf(stderr,
-			"topicfs cert: invalid argument '%s': expected ID@HOST, a broker's node ID "
-			"or a client-only mount's name followed by its host name or address\n",
-			text);
-		return false;
-	}
-	snprintf(name, sizeof(name), "%.*s", (int)len, text);
-	errno = 0;
-	is_good = !buf_err(&hosts) &&
-		  make_pair(&p, name, (const char *)hosts.data, days, scope, authority);
-	if (!is_good)
-		print_error(text);
-	is_good = is_good && write_pem(dir, name, "key", &p) && write_pem(dir, name, "pem", &p);
-	if (is_good)
-		printf("%s/%s.pem\n%s/%s.key\n", dir, name, dir, name);
-	if (is_good && !scope && !is_node_id(name))
-		fprintf(stderr,
-			"topicfs cert: %s.pem is for a gateway or a client; a client-only mount "
-			"needs --uids LIST or --uids all\n",
-			name);
+	snprintf(name, sizeof(name), "%.*s", (int)len, q->id);
+	if (!len || !is_name(q->id, len) || !put_hosts(host + 1, &hosts))
+		r = sentence_refuse(ret_message,
+				    "invalid argument '%.100s': expected ID@HOST, a broker's node "
+				    "ID or a client-only mount's name followed by its host name or "
+				    "address",
+				    q->id);
+	else if (!read_authority(q->authority, &authority))
+		r = sentence_refuse(ret_message,
+				    "cannot read ca.pem or ca.key in %s; use the directory that "
+				    "has both",
+				    q->authority);
+	else if (buf_err(&hosts) ||
+		 !make_pair(&p, name, (const char *)hosts.data, q->days, q->scope, &authority))
+		r = fail(q->id, ret_message);
+	else
+		r = write_pair(q->dir, name, &p, ret_message);
 	buf_fini(&hosts);
-	pair_free(&p);
-	return is_good;
-}
-
-bool cert_make(const char *dir, long days, const struct id_scope *scope, char **ids, int cnt)
-{
-	struct pair authority = { 0 };
-	bool is_good = true;
-
-	for (int i = 0; scope && scope->uids.cnt && i < cnt; i++) {
-		if (!is_node_id(ids[i]))
-			continue;
-		fprintf(stderr,
-			"topicfs cert: '%s' names a broker; --uids restricts only client-only "
-			"mounts\n",
-			ids[i]);
-		return false;
-	}
-	errno = 0;
-	if (mkdir(dir, 0700) && errno != EEXIST)
-		is_good = print_error(dir);
-	is_good = is_good && find_authority(dir, &authority);
-	for (int i = 0; is_good && i < cnt; i++)
-		is_good = make_one(dir, ids[i], days, scope, &authority);
 	pair_free(&authority);
-	return is_good;
+	pair_free(&p);
+	return r;
 }

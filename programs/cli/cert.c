@@ -7,8 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DAYS 825
-
 static bool parse_ids(const char *option, const char *text, struct id_list *ret)
 {
 	if (!id_list_parse(word_of(text), ret))
@@ -20,12 +18,41 @@ static bool parse_ids(const char *option, const char *text, struct id_list *ret)
 	return false;
 }
 
+static int issue_all(struct cert_request *q, char **ids, char ret_message[SENTENCE_MAX])
+{
+	int r;
+
+	for (char **id = ids; *id && q->scope && q->scope->uids.cnt; id++)
+		if (cert_is_for_broker(*id))
+			return sentence_refuse(
+				ret_message,
+				"'%s' names a broker; --uids restricts only client-only mounts",
+				*id);
+	r = cert_make_authority(q->authority, ret_message);
+	for (; !r && *ids; ids++) {
+		int len = (int)strcspn(*ids, "@");
+
+		q->id = *ids;
+		r = cert_issue(q, ret_message);
+		if (!r)
+			printf("%s/%.*s.pem\n%s/%.*s.key\n", q->dir, len, q->id, q->dir, len,
+			       q->id);
+		if (!r && !q->scope && !cert_is_for_broker(q->id))
+			fprintf(stderr,
+				"topicfs cert: %.*s.pem is for a gateway or a client; a "
+				"client-only mount needs --uids LIST or --uids all\n",
+				len, q->id);
+	}
+	return r;
+}
+
 int cmd_cert(int argc, char **argv)
 {
 	struct id_scope scope = { 0 };
+	char message[SENTENCE_MAX];
 	const char *dir = NULL;
 	bool is_good = true, has_uids = false;
-	long days = DAYS;
+	long days = CERT_DAYS_DEFAULT;
 	int first = argc;
 
 	for (int i = 1; i < argc; i++) {
@@ -59,7 +86,12 @@ int cmd_cert(int argc, char **argv)
 	}
 	if (!scope.gids.cnt)
 		scope.gids = scope.uids;
-	return cert_make(dir, days, has_uids ? &scope : NULL, argv + first, argc - first)
-		       ? EXIT_SUCCESS
-		       : EXIT_FAILURE;
+	if (!issue_all(&(struct cert_request){ .authority = dir,
+					       .dir = dir,
+					       .days = days,
+					       .scope = has_uids ? &scope : NULL },
+		       argv + first, message))
+		return EXIT_SUCCESS;
+	fprintf(stderr, "topicfs cert: %s\n", message);
+	return EXIT_FAILURE;
 }

@@ -129,6 +129,11 @@ def check_user(root: Root) -> None:
     with broker(root, "/tmp/anna", uid=1001, env=env):
         assert_eq("x\n", root.run("cd /tmp/anna/mnt/topics; mkdir t; echo x >> t/0; cat t/0",
                                   uid=1001))
+    root.run("cd /tmp/anna; topicfs init localhost", uid=1001)
+    with broker(root, "/tmp/anna/1", "--dir", "/tmp/anna/1", uid=1001, env=env) as (_, said):
+        wait_until(lambda: said().count(": ready") == 3, READY_S, "the gateways are ready")
+        assert "state=up" in root.run(". /tmp/anna/admin/env; topicfs file cat cluster/brokers",
+                                      uid=1001)
 
 
 def check(name: str, ca_file: str) -> None:
@@ -137,6 +142,8 @@ def check(name: str, ca_file: str) -> None:
     root.run("ln -s 1 /opt/topicfs; ln -s ../opt/topicfs/bin/topicfs /tmp/link; /tmp/link --help;"
              f"cd /opt/1/bin; ./topicfs cert /certs s@{NAME}; cp topicfs /tmp/copy")
     assert "link to bin/topicfs" in root.output("/tmp/copy", status=127)
+    for page in "topicfs", "topicfs-http":
+        assert ".SH SYNOPSIS" in root.read(f"/opt/1/share/man/man1/{page}.1")
     assert "Copyright" in root.read("/opt/1/share/doc/libc6/copyright")
     root.write(ca_file, root.read("/certs/ca.pem"))
     root.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")

@@ -16,6 +16,7 @@ assert_eq '' "$(lintian --allow-root "$package" 2>&1)" lintian
 dpkg-deb -c "$package" | awk '!/^d/ && $6 !~ "/doc/" { print $1, $2, $6 }' >files
 cat >wanted <<'END'
 -rw-r--r-- root/root ./etc/topicfs/broker.conf
+-rw-r--r-- root/root ./etc/topicfs/options
 -rw------- root/root ./etc/topicfs/tokens
 -rw-r--r-- root/root ./lib/systemd/system/topicfs-http.service
 -rw-r--r-- root/root ./lib/systemd/system/topicfs-kafka.service
@@ -33,7 +34,7 @@ cat >wanted <<'END'
 END
 assert_same wanted files
 dpkg-deb -I "$package" conffiles >files
-printf '%s\n' /etc/topicfs/broker.conf /etc/topicfs/tokens >wanted
+printf '%s\n' /etc/topicfs/broker.conf /etc/topicfs/options /etc/topicfs/tokens >wanted
 assert_same wanted files
 
 # The unpacked programs run, and the man page has every option of `topicfs http`.
@@ -52,8 +53,8 @@ while read -r option; do
 	[ "$option" = --help ] || grep -q -e "$option" page || fail "the page lacks $option"
 done <options
 
-# The broker's unit is the one from `make install`, plus a configuration file.
-sed 's|@BINDIR@|/usr/bin|; s|--data /var/lib/topicfs|& --config /etc/topicfs/broker.conf|' \
+# The broker's unit is the one from `make install`, plus a directory for its configuration.
+sed 's|@BINDIR@|/usr/bin|; s|--data /var/lib/topicfs|& --dir /etc/topicfs|' \
 	"$SOURCE/docs/topicfs.service.in" >wanted
 assert_same wanted root/lib/systemd/system/topicfs.service
 # Instances of the template share no mount, data directory or options file.
@@ -73,11 +74,11 @@ done
 # The file lists all settings. It is accepted as shipped, and with the defaults uncommented.
 assert_eq "$("$TOPICFS" broker --help | grep -c '^  [a-z.]*=')" \
 	"$(grep -c '^#[a-z.]*=' root/etc/topicfs/broker.conf)" settings
-start_broker --config root/etc/topicfs/broker.conf
+start_broker --dir root/etc/topicfs
 make_topic t
 cp "$T/t/config" wanted
 sed -i 's/^#\([a-z.]*=.\)/\1/' root/etc/topicfs/broker.conf
-restart_broker --config root/etc/topicfs/broker.conf
+restart_broker --dir root/etc/topicfs
 assert_same wanted "$T/t/config"
 stop_broker
 

@@ -26,7 +26,7 @@ assert_match '^segment.bytes=1073741824$' "$(cat "$T/t/config")" "a default of t
 [ -e "$T/t/2" ] || fail "num.partitions is the topic's own"
 stop_broker
 
-for command in "" broker verify dump bench top mount cert rescue; do
+for command in "" init broker verify dump bench top mount cert rescue; do
 	"$TOPICFS" $command --help >"$CASE_DIR/help" 2>&1 || fail "$command --help: exit status $?"
 	grep -q '^Usage: topicfs' "$CASE_DIR/help" || fail "$(cat "$CASE_DIR/help")"
 done
@@ -44,4 +44,5 @@ done <"$CASE_DIR/told"
 assert_match '[0-9]' "$("$TOPICFS" --version)" "the version"
 assert_fails "$TOPICFS" nonsense
 assert_fails "$TOPICFS"
+assert_eq "$("$TOPICFS" --help)" "$("$TOPICFS" 2>&1 >/dev/null || :)" "the list of commands"
 assert_fails "$TOPICFS" broker --mount "$MNT"

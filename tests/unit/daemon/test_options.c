@@ -135,7 +135,6 @@ static void test_broker_refusals(void **state)
 
 static void test_unknown_commands(void **state)
 {
-	refused("", "topicfs: a command is missing");
 	refused("brokre", "topicfs: unknown command 'brokre'; did you mean 'broker'?");
 	refused("serve-me", "topicfs: unknown command 'serve-me'");
 	refused("--verbose", "topicfs: unknown option '--verbose'");

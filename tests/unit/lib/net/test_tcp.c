@@ -392,15 +392,14 @@ static int setup_met_with_tls(void **state)
 {
 	static char dir[] = "/tmp/topicfs_tcp_XXXXXX";
 	char *ids[] = { "1@127.0.0.1", "2@127.0.0.1", "3@127.0.0.1" };
-	int out = dup(STDOUT_FILENO), null = open("/dev/null", O_WRONLY);
+	struct cert_request q = { .authority = dir, .dir = dir, .days = 1 };
+	char message[SENTENCE_MAX];
 
-	/* cert_make() lists the files on stdout, which is reserved for the test results. */
-	dup2(null, STDOUT_FILENO);
-	assert_true(mkdtemp(dir) && cert_make(dir, 1, NULL, ids, NODES));
-	fflush(stdout);
-	dup2(out, STDOUT_FILENO);
-	close(out);
-	close(null);
+	assert_true(mkdtemp(dir) && !cert_make_authority(dir, message));
+	for (unsigned i = 0; i < NODES; i++) {
+		q.id = ids[i];
+		assert_int_equal(cert_issue(&q, message), 0);
+	}
 	certs = dir;
 	return setup_met(state);
 }
