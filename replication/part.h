@@ -1,6 +1,6 @@
 /*
  * The interface to a partition. Everything above the log (the mount, consumer groups, dead letters)
- * accesses records through it, and need not know whether the log is open.
+ * accesses records through it, and never uses a log directly.
  *
  * A request can wait in two ways:
  *

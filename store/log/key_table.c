@@ -12,6 +12,7 @@
 /* The width of key_row.span allows far more than a table and a batch can have. */
 #define SPAN_CNT_MAX (1U << 20)
 
+/* A forged collision of digests gives a writer nothing, because it can already overwrite a key. */
 struct record_key key_name_of(struct record_key key, uint8_t room[KEY_NAME_MAX])
 {
 	uint64_t digest[2];

@@ -76,6 +76,7 @@ static int serve_request(struct connection *c)
 	/* The connections of readers carry only GETs. */
 	if (!r && j.request.op != BUCKET_GET && !c->is_background) {
 		c->is_background = true;
+		/* Not SCHED_IDLE, with which a busy machine could starve the uploads. */
 		priority_lower(PRIORITY_BACKGROUND);
 	}
 	if (!r)
