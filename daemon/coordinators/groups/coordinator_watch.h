@@ -7,6 +7,11 @@
  *   coordinator_backlog.c   finds missing consumers, lost records and surges of dead letters
  *   coordinator_age.c       reads the timestamp of the oldest unprocessed record
  *
+ * The coordinator does not know a Kafka client's auto.offset.reset. It therefore misses a new
+ * consumer that starts at the beginning and hangs before its first commit, until another record
+ * arrives. It also misses a loss if retention overtakes a Kafka consumer that commits again before
+ * the next sample.
+ *
  * None of this is stored, and no decision of the coordinator depends on it. Without memory, a
  * sample is skipped. Times are monotonic unless a comment says otherwise.
  */

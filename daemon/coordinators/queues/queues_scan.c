@@ -249,7 +249,8 @@ static struct word find_header(const struct record *rec)
 	return found;
 }
 
-/* The record's deliver-at time, or 0. */
+/* The record's deliver-at time, or 0. A record with an invalid time is due at once. Holding it back
+ * would hide it forever, and rejecting it would let a faulty producer flood the dead letters. */
 static int64_t due_of(struct coord_part *part, const struct record *rec)
 {
 	struct word text = find_header(rec);
