@@ -1,9 +1,12 @@
 /*
  * Scans the broker's modules for problems, gathers those of the other brokers, and serves `health`.
- * docs/internals/decisions/health.md has the reasons.
  *
  * In a cluster, an open of `health` waits for a gathering, and merges the scans of all brokers.
- * A broker that has not responded by the deadline is reported instead.
+ * A broker that has not responded by the deadline is reported instead. Only the reader's node
+ * knows the reader, so each problem carries its object's owner and mode for the permission check.
+ *
+ * A plain SIGTERM is not a planned restart, and is reported at once. Nothing has checked that the
+ * cluster can spare the broker, and a script may wait for an empty `health`.
  */
 #include "daemon/broker/broker_health.h"
 #include "daemon/broker/broker_problems.h"

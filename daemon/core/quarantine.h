@@ -1,10 +1,13 @@
 /*
  * Contains a bug that one group, transactional ID or partition triggers again and again.
- * docs/internals/decisions/quarantine.md has the reasons.
  *
  * Code declares with WORK_ON() which object it is working on. If the process aborts there, a signal
  * handler appends that object to the file `aborts` in the data directory. A process that finds two
  * such lines close in time does not serve the object. That set is fixed for the process's life.
+ * Unlike shared memory, a file outlives the supervisor, so it also contains an abort at startup.
+ *
+ * A quarantined group is not loaded, and a partition's log is not opened. A transactional ID is
+ * loaded, so that its staged data is retained, but it neither commits, times out nor expires.
  */
 #ifndef TOPICFS_DAEMON_HOST_QUARANTINE_H
 #define TOPICFS_DAEMON_HOST_QUARANTINE_H

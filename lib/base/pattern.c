@@ -476,6 +476,12 @@ static void count_characters(struct search *s)
 	s->char_cost = s->wide ? s->p->class_cost : 1;
 }
 
+/*
+ * PCRE2's step limit does not count the text that it scans, so a search charges its own work. It
+ * tries the backtracking engine first, which is the fastest and alone supports backreferences. If
+ * that gives up, the DFA engine reads the text once, and its cost is charged in advance.
+ * Lookarounds rescan the text, so for them the DFA engine runs with callouts too.
+ */
 int pattern_search(const struct pattern *p, const char *text, size_t len, uint64_t *work)
 {
 	pcre2_general_context *general = pcre2_general_context_create(arena_get, arena_put, NULL);

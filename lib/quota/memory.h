@@ -1,6 +1,5 @@
 /*
  * The memory budget of one process: the bytes that it holds on behalf of its clients, per user.
- * docs/internals/decisions/memory-budget.md has the reasons.
  *
  * A charge never fails, so stored state always loads. An owner asks before it accepts more, and
  * releases exactly what it has charged, for the same user.
@@ -12,6 +11,10 @@
  *
  * A claim is *stalled* while its peer neither reads nor sends. The budget evicts stalled claims,
  * which closes their connections, only if others wait or if the pool is far over its size.
+ *
+ * The pools are separate so that stalled producers and consumers do not delay each other. A Fetch
+ * does not reserve its max_bytes, because idle consumers would use up the budget. A fixed timeout
+ * for unread responses would close connections while memory is plentiful.
  */
 #ifndef TOPICFS_QUOTA_MEMORY_H
 #define TOPICFS_QUOTA_MEMORY_H

@@ -121,6 +121,7 @@ void plain_put_real(struct buf *out, double v, bool is_float)
 	uint64_t bits;
 	int shift;
 
+	/* The string "NaN" would make sum() fail in DuckDB, and polars rejects 1e999. */
 	if (!isfinite(v)) {
 		plain_put(out, "null", 4);
 		return;

@@ -27,6 +27,8 @@ spec:
   replicas: {{ int .Values.replicas }}
   # Brokers with empty volumes wait for each other, so they must start together.
   podManagementPolicy: Parallel
+  # Clients cache a replaced pod's old address, so it must not lead yet. A Service for each broker
+  # would fix the address, but would change the advertised names of existing installations.
   minReadySeconds: {{ $minReady }}
   updateStrategy:
     type: RollingUpdate
@@ -133,6 +135,8 @@ spec:
           # A rolling update deletes a pod even if one with a lower ordinal is down. The broker
           # therefore keeps serving until the cluster can do without it.
           lifecycle:
+            # Disruption budgets ignore minReadySeconds, and so do parallel updates in older
+            # versions of Kubernetes. The hook therefore also waits for that time.
             preStop:
               exec:
                 command: [topicfs, prepare-stop, /data]
