@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from rows_kafka import JARS, Kafka, Topicfs, certificates, output_of, spawn
+from rows_kafka import JARS, Kafka, Topicfs, certificates, output_of, shared_arm, spawn
 from rows_scaling import touch_memory
 from sides import Failed
 
@@ -17,6 +17,9 @@ Run = dict[str, float]
 LIGHT = {"batches16": "16 KB batches, 16 partitions", "batches100": "16 KB batches, 100 partitions",
          "keyed": "2 KB batches, 100 partitions"}
 JAVA = ("plain", "lz4", "keyed")
+RATES = (("produce 1 KB", "produce_plain", "/s"), ("consume 1 KB", "consume_plain", "/s"),
+         ("produce 100 B", "produce_small", "/s"), ("one record per call", "single16", "/s"),
+         ("end-to-end p50", "latency100", "ns"))
 LIGHT_S, JAVA_S, PASSES = 1, 3, 3
 WARM_UP_S = {Topicfs: 1, Kafka: 12}
 PAGE_CACHE = 1200 << 20
@@ -113,7 +116,12 @@ def rows(bench: Any, preexec: Callable[[], None], Row: Any, Metric: Any) -> list
         return [Metric(f"CPU, 3 brokers, TLS, Java, {load}{suffix}", f"java_{load}_total_cpu", "ns",
                        under="Kafka", is_starved=True, **how) for load in JAVA]
 
+    rates = {kind: shared_arm(bench, functools.partial(kind, bench, preexec, 1),
+                              ("small", "plain", "single16", "latency100"))
+             for kind in (Topicfs, Kafka)}
     return [
+        Row("defaults-rates", "defaults", {"topicfs": rates[Topicfs], "Kafka": rates[Kafka]},
+            [Metric(*rate, under="Kafka") for rate in RATES], rounds=3, is_reported=True),
         row("defaults-one", 1, False, [
             *light(has_target=True), *light(", sync=false", over="sync=false"),
             Metric("CPU, consuming a backlog", "batches16_backlog_warm_cpu", "ns", under="Kafka",

@@ -322,7 +322,7 @@ def memory_row(bench, preexec, Row, Metric):
             return {"rss": server.resident_kib()}
 
     arms = {"topicfs": lambda: run(Topicfs), "Kafka": lambda: run(Kafka, heap_mb=SMALLEST_HEAP_MB)}
-    return Row("kafka-memory", "kafka", arms, [
+    return Row("kafka-memory", "defaults", arms, [
         Metric(f"memory after the load; Kafka's heap: {SMALLEST_HEAP_MB} MiB", "rss", "KiB",
                under="Kafka", limit=100 * 1024)], rounds=1)
 
