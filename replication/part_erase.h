@@ -1,6 +1,6 @@
 /*
  * Hides the records of a partition's pending erasures until their bytes are gone. See
- * docs/internals/decisions/key-erasure.md.
+ * docs/internals/storage.md#key-erasure.
  *
  * To the calls of part.h, a hidden record looks as if compaction had removed it: its offset is a
  * gap, and its bytes are a hole. Readers therefore notice nothing when the log is rewritten.

@@ -1,5 +1,5 @@
 /*
- * Expires silent keys; see docs/internals/decisions/key-expiry.md.
+ * Expires silent keys; see docs/internals/storage.md#key-expiry.
  *
  * A scan trails the end of the log by key.ttl.ms, as the marks of key_times.h measure it. It looks
  * up the key of each record once. If a committed record has replaced this one, the scan passes it.

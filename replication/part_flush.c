@@ -1,5 +1,6 @@
 /*
- * Applies the settings sync, flush.messages and flush.ms; see docs/internals/decisions/flush.md.
+ * Applies the settings sync, flush.messages and flush.ms; see
+ * docs/internals/replication.md#syncing.
  *
  * In a cluster, the leader applies the first two (replication/core/replica.h), and each replica
  * applies flush.ms to its own log. This file does all that for a partition without replicas. If its

@@ -1,6 +1,6 @@
 /*
  * Mirrored appends: the leader stores batches of another cluster at the offsets that they have
- * there. docs/internals/decisions/mirrors.md has the reasons.
+ * there. docs/internals/mirrors.md has the reasons.
  *
  * Offsets without records are stored as *skips*. Each mirrored batch has the local leader epoch as
  * usual, and also the source's. It has no producer ID and no sequence number.

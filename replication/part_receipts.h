@@ -4,7 +4,7 @@
  * Records can be lost only at a change of the leader epoch. For each epoch, a sender keeps a
  * *receipt* with the end of its last acknowledged append. An fsync in a later epoch sends the
  * receipts to the leader, which compares them with its log. See
- * docs/internals/decisions/receipts.md.
+ * docs/internals/replication.md#receipts.
  */
 #ifndef TOPICFS_REPLICATION_PART_RECEIPTS_H
 #define TOPICFS_REPLICATION_PART_RECEIPTS_H

@@ -11,7 +11,7 @@
  * A clock that is behind would make new records look old, to the other brokers or after its
  * correction. Timestamps therefore come from store_stamp_ms(), which has a *floor*. The floor is
  * the time of the other brokers, or else the time that continues from before the backward jump.
- * docs/internals/decisions/clocks.md has the reasons.
+ * docs/internals/storage.md#clocks has the reasons.
  *
  * At startup there is no monotonic time to compare with. The store therefore saves the floor in
  * the modification time of meta.properties, which nothing else changes. If the wall clock at

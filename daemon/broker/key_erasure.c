@@ -1,5 +1,5 @@
 /*
- * A broker's part in the erasure of keys; see docs/internals/decisions/key-erasure.md.
+ * A broker's part in the erasure of keys; see docs/internals/storage.md#key-erasure.
  *
  * One *cycle* handles all erasures that are pending when it begins:
  *

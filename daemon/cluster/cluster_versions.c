@@ -1,6 +1,6 @@
 /*
  * Finalizes an upgrade: raises the cluster's wire version in the metadata, which enables the new
- * formats. See docs/internals/decisions/versions.md.
+ * formats. See docs/internals/replication.md#wire-versions.
  *
  * The controller registers every client-only mount, and every broker that is newer than the
  * cluster. The metadata accepts a higher version only if the registrations support it.

@@ -1,5 +1,5 @@
 /*
- * Links and their mirrors on a broker. docs/internals/decisions/mirrors.md has the reasons.
+ * Links and their mirrors on a broker. docs/internals/mirrors.md has the reasons.
  *
  * The metadata decides which topics are mirrors (raft/metadata/links/metadata_link.h). A
  * partition's leader pulls its records. The controller is the *steward* of every link: it follows

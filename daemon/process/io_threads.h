@@ -1,4 +1,4 @@
-/* Starts and stops the threads of io.send.threads (docs/internals/decisions/io-threads.md). */
+/* Starts and stops the threads of io.send.threads (docs/internals/architecture.md#io-threads). */
 #ifndef TOPICFS_DAEMON_IO_THREADS_H
 #define TOPICFS_DAEMON_IO_THREADS_H
 

@@ -1,6 +1,6 @@
 /*
  * Tiered storage on a broker: uploads, local eviction, retention over both tiers, and the
- * collection of unreferenced objects. docs/internals/decisions/tiered-storage.md has the reasons.
+ * collection of unreferenced objects. docs/internals/tiering.md has the reasons.
  *
  * The metadata log decides what exists (raft/metadata/metadata_tier.h). A partition's leader
  * uploads and raises the log start. Every replica evicts for itself. Only the controller deletes

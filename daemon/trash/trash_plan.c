@@ -1,4 +1,4 @@
-/* docs/internals/decisions/trash.md has the reasons for these choices. */
+/* docs/internals/files.md#deleting-and-the-trash has the reasons for these choices. */
 #include "daemon/trash/trash_plan.h"
 
 #include "lib/base/sort.h"

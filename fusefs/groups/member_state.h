@@ -1,7 +1,8 @@
 /*
  * The *state* of a member's file is what another coordinator needs to continue it
- * (docs/internals/decisions/resumed-members.md). It has the format in which the relay saves a
- * stream or `join`. The forwarding mount keeps it. These additions to the messages carry it:
+ * (docs/internals/coordinators.md#members-across-a-failover). It has the format in which the relay
+ * saves a stream or `join`. The forwarding mount keeps it. These additions to the messages carry
+ * it:
  *
  *   OPEN             u8 MEMBER_HAS_STATE | u8 enum member_keeper | le64 position | roaming | state
  *   roaming          only with KEEPER_ROAMS: le64 key | le64 turn | le32 reader

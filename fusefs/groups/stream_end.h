@@ -1,6 +1,6 @@
 /*
  * Decides when a read of a group's stream returns 0, for the options until=, wait= and take=. See
- * docs/internals/decisions/reads-that-end.md.
+ * docs/internals/files.md#reads-that-end.
  */
 #ifndef TOPICFS_FUSEFS_STREAM_END_H
 #define TOPICFS_FUSEFS_STREAM_END_H

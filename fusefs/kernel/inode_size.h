@@ -4,7 +4,7 @@
  * splice() and sendfile() stop at the stored size, so a file of size 0 would look empty. While such
  * a file is open for reading, its inode therefore has a huge *hidden size*. The kernel then asks
  * for a page, that request fails, and the program falls back to read(). See
- * docs/internals/decisions/shell-tools.md.
+ * docs/internals/files.md#standard-tools.
  */
 #ifndef TOPICFS_FUSEFS_INODE_SIZE_H
 #define TOPICFS_FUSEFS_INODE_SIZE_H

@@ -1,5 +1,5 @@
 /*
- * Replacing and removing keys/KEY/value. See docs/internals/decisions/key-files.md.
+ * Replacing and removing keys/KEY/value. See docs/internals/files.md#keys.
  */
 #ifndef TOPICFS_FUSEFS_KEY_WRITER_H
 #define TOPICFS_FUSEFS_KEY_WRITER_H

@@ -1,7 +1,7 @@
 /*
  * Deleted records in a partition file. Its size and byte positions include them, but they have no
  * bytes. A reader from position 0 skips them (consume.c), and every other access to them fails. See
- * docs/internals/decisions/deleted-bytes.md.
+ * docs/internals/files.md#deleted-records.
  */
 #ifndef TOPICFS_FUSEFS_PARTITION_FILE_H
 #define TOPICFS_FUSEFS_PARTITION_FILE_H

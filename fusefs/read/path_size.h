@@ -1,7 +1,7 @@
 /*
  * What stat() by path shows for a range or a stream. Computing the size would read all its records,
  * so only `all`, which is in its topic's listing, shows one. See
- * docs/internals/decisions/true-sizes.md.
+ * docs/internals/files.md#the-size-of-a-range.
  */
 #ifndef TOPICFS_FUSEFS_PATH_SIZE_H
 #define TOPICFS_FUSEFS_PATH_SIZE_H

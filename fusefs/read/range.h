@@ -1,5 +1,6 @@
 /*
- * True sizes, and reads at any position, for open ranges (docs/internals/decisions/true-sizes.md).
+ * True sizes, and reads at any position, for open ranges
+ * (docs/internals/files.md#the-size-of-a-range).
  *
  * A range starts with the sequential reader of its kind (consume.c or window.c). fstat, or a read
  * that this reader cannot serve, computes the size. The files range*.c then serve the reads.

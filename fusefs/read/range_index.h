@@ -1,6 +1,6 @@
 /*
  * The index of a range, which maps byte positions to records, and the cache that keeps indexes
- * after their files are closed. docs/internals/decisions/true-sizes.md describes the design.
+ * after their files are closed. docs/internals/files.md#the-size-of-a-range describes the design.
  */
 #ifndef TOPICFS_FUSEFS_RANGE_INDEX_H
 #define TOPICFS_FUSEFS_RANGE_INDEX_H

@@ -1,6 +1,6 @@
 /*
  * Recognizes how a local program reads a file, and rejects the reads that would lose records or
- * never show them. See docs/internals/decisions/shell-tools.md.
+ * never show them. See docs/internals/files.md#standard-tools.
  */
 #ifndef TOPICFS_FUSEFS_READER_H
 #define TOPICFS_FUSEFS_READER_H

@@ -1,7 +1,7 @@
 /*
  * A thin mount: a FUSE file system that passes each call to a broker (lib/protocol/thin.h), and
  * keeps only what it takes to continue its open files on another one. See
- * docs/internals/decisions/thin-clients.md.
+ * docs/internals/files.md#thin-clients.
  */
 #ifndef TOPICFS_FUSEFS_THIN_MOUNT_H
 #define TOPICFS_FUSEFS_THIN_MOUNT_H

@@ -1,6 +1,6 @@
 /*
  * inotify events for new records. As on other mounts, a lookup that no request uses counts as a
- * watch, and topicfs-notify raises the events (docs/internals/decisions/inotify.md).
+ * watch, and topicfs-notify raises the events (docs/internals/files.md#inotify).
  *
  * The response to a lookup has the end offsets behind the name. A *round* repeats the lookup of
  * each watch, and queues events for the ends that have changed. The next round starts after those

@@ -1,5 +1,5 @@
 /*
- * Reports new records to inotify. docs/internals/decisions/inotify.md has the design.
+ * Reports new records to inotify. docs/internals/files.md#inotify has the design.
  *
  * FUSE neither reveals a watch nor lets a server raise an event. watch_table.c therefore infers
  * from the kernel's requests which inodes may be watched. watch_events.c decides which events are

@@ -1,7 +1,7 @@
 /*
  * Files of records, users, ACLs and quotas act as if they had `chattr +a`. Every write to them
  * appends, so a program that tries to replace their contents must get an error. See
- * docs/internals/decisions/append-only.md.
+ * docs/internals/files.md#append-only-files.
  *
  * An empty file can be opened without O_APPEND. Such an *output* looks like a new regular file to
  * its writer: its size is the number of bytes written.

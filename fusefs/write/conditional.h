@@ -2,7 +2,7 @@
  * Appends at an expected offset: writes to a name such as `0@42` or `keys/KEY/all@42`. These files
  * use produce_file_ops, but never skip a rejected line, and never have a tail. Each
  * write is one batch, and waits for the in-sync replicas. See
- * docs/internals/decisions/conditional-appends.md.
+ * docs/internals/files.md#conditional-appends.
  */
 #ifndef TOPICFS_FUSEFS_CONDITIONAL_H
 #define TOPICFS_FUSEFS_CONDITIONAL_H

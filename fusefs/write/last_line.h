@@ -1,7 +1,7 @@
 /*
  * Decides whether the unterminated last line of a topic's file is whole. The last close stores
  * that line only if nothing suggests that its writer was cut off. See
- * docs/internals/decisions/tail-until-release.md.
+ * docs/internals/files.md#incomplete-lines.
  *
  * The line itself is the tail of produce.h. In a cluster, the tail of a transaction's file is on
  * the coordinator, so the writer's mount only knows that there is one.

@@ -6,10 +6,10 @@
  *   2^62 and above   idempotent Kafka producers; a log has the epoch in bits 47 to 61
  *   [2^52, 2^53)     transactional Kafka producers, whose ids never reach a log
  *
- * Idempotent ids must differ in their low 47 bits. A gateway reserves them in blocks of 2^16. The
+ * Idempotent ids must differ in their low 47 bits. A broker reserves them in blocks of 2^16. The
  * upper 31 bits are a number from `unique` in cluster/control: the index of a committed entry of
  * the metadata log, plus an offset derived from the cluster id. A block therefore recurs only after
- * 2^31 entries, and other clusters are unlikely to use it. A gateway starts at a random position in
+ * 2^31 entries, and other clusters are unlikely to use it. A broker starts at a random position in
  * its block and wraps around, because a cluster restored from a backup repeats log indexes.
  *
  * The id of a transactional producer is the number of its session. The coordinator gives each

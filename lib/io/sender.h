@@ -1,5 +1,5 @@
 /*
- * Threads that send and receive for the event loop (docs/internals/decisions/io-threads.md).
+ * Threads that send and receive for the event loop (docs/internals/architecture.md#io-threads).
  *
  * A *job* is one attempt on a non-blocking socket, so a slow peer never holds a thread. It starts
  * only after all appends that were pending at its submission, so nothing overtakes its write.

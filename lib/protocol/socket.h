@@ -1,5 +1,5 @@
 /*
- * The protocol of the broker's Unix socket. docs/internals/decisions/kafka-data-path.md has the
+ * The protocol of the broker's Unix socket. docs/internals/kafka.md has the
  * reasons.
  *
  * Both sides send *frames*: a big-endian 32-bit length, followed by that many bytes. The client's

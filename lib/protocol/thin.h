@@ -1,6 +1,6 @@
 /*
  * The service SOCKET_THIN: the file service (files.h) for *thin clients*, which reach it from other
- * machines through the HTTP gateway. See docs/internals/decisions/thin-clients.md.
+ * machines through the HTTP gateway. See docs/internals/files.md#thin-clients.
  *
  * Nothing in a request is trusted. `process` is a *label*, which has a meaning only for one user
  * and one socket_hello.client_id. If a connection ends without FILES_CLOSE, the broker discards the

@@ -1,6 +1,6 @@
 /*
  * Enforces the byte rates and counts the connections of one broker.
- * docs/internals/decisions/access.md has the reasons.
+ * docs/internals/security.md#permissions has the reasons.
  *
  * A *budget* is the time until which a user's bytes are paid for. A transfer may start unless that
  * time is in the future, whatever its size, and then moves the time forward. A large transfer

@@ -1,6 +1,6 @@
 /*
  * A compressed batch: the records of a Kafka producer, stored and replicated in the producer's
- * codec. docs/internals/decisions/kafka-data-path.md has the reasons.
+ * codec. docs/internals/kafka.md has the reasons.
  *
  * Its bytes are a finished Kafka batch (record_wire.h), with the header and the CRC that a consumer
  * gets. The base offset holds the length of the batch after decompression, and the leader epoch may

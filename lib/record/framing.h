@@ -2,7 +2,7 @@
  * Decides whether compressed records are *portable*, which means that every Kafka client
  * decompresses them to the same bytes. The libraries accept more than that, and each accepts
  * something else. For zstd, the verdict of libzstd is enough, as it is in Kafka.
- * See docs/internals/decisions/kafka-data-path.md.
+ * See docs/internals/kafka.md.
  */
 #ifndef TOPICFS_RECORD_FRAMING_H
 #define TOPICFS_RECORD_FRAMING_H

@@ -1,6 +1,7 @@
 /*
  * `topicfs pipe` runs a filter on batches of records, and commits each batch's output and offsets
- * in one transaction. docs/internals/decisions/pipe.md explains why that happens exactly once.
+ * in one transaction. docs/internals/coordinators.md#the-pipe-command explains why that happens
+ * exactly once.
  *
  *   pipe.c          the main loop: batches, failures and signals
  *   pipe_setup.c    the checks at startup, and the creation of the group

@@ -1,6 +1,6 @@
 /*
  * The ID of a server-sent event, which is the position to resume at. A gateway needs no other state
- * to resume. See docs/internals/decisions/event-ids.md.
+ * to resume. See docs/internals/files.md#event-ids.
  *
  *	INSTANCE~BASE~BITS
  *

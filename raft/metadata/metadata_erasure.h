@@ -1,5 +1,5 @@
 /*
- * The pending erasures of keys. docs/internals/decisions/key-erasure.md has the design, and
+ * The pending erasures of keys. docs/internals/storage.md#key-erasure has the design, and
  * docs/internals/disk-format.md has the bytes.
  *
  * An erasure is identified by the index of its command. Each broker *reports* for each topic the

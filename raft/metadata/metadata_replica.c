@@ -111,7 +111,7 @@ uint8_t metadata_electable(const struct metadata *md, const struct metadata_part
 	return fit ? fit : live(md, p, has_unmarked ? p->in_sync : all_of(p));
 }
 
-/* ---- Survivors: see docs/internals/decisions/survivors.md ---- */
+/* ---- Survivors: see docs/internals/replication.md#replicas-that-may-have-lost-records ---- */
 
 /* The setting `sync` of a topic in a cluster, which no static broker setting affects. */
 static bool metadata_topic_syncs(const struct metadata *md, const struct metadata_topic *t)

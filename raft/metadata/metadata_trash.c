@@ -1,7 +1,7 @@
 /*
  * The trash. A deleted topic or group stays in its catalog under a key that sorts after all names,
  * so its replicas, objects and offsets need no handling of their own. See
- * docs/internals/decisions/trash.md.
+ * docs/internals/files.md#deleting-and-the-trash.
  *
  * A snapshot has these fields after each topic and group: u64 life, u8 1 if it is in the trash, i64
  * the time of its deletion, str8 its home or "".

@@ -1,6 +1,6 @@
 /*
  * The responses with records that a leader has sent to one follower, and that the follower has not
- * acknowledged with a fetch yet. docs/internals/decisions/streaming-replication.md has the reasons.
+ * acknowledged with a fetch yet. docs/internals/replication.md#responses-in-flight has the reasons.
  *
  * Each response answers the fetch that the follower will send after the previous response. The
  * follower ignores a response that does not continue its log, so this state affects only progress.

@@ -32,7 +32,7 @@ enum append_origin {
 	 * acknowledged even if its records have since been deleted. */
 	APPEND_COMMIT,
 	/* An append at an expected offset. Its sender has no other append pending, so a rejection
-	 * delays nothing. See docs/internals/decisions/conditional-appends.md. */
+	 * delays nothing. See docs/internals/files.md#conditional-appends. */
 	APPEND_CONDITIONAL,
 };
 

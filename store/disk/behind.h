@@ -1,5 +1,5 @@
 /*
- * Appends that another thread performs later (docs/internals/decisions/io-threads.md).
+ * Appends that another thread performs later (docs/internals/architecture.md#io-threads).
  *
  * They are performed in order, and every other change of the disk waits for them. After a crash,
  * the files are therefore as they would have been after an earlier crash without that thread.

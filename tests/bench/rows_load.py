@@ -1,6 +1,6 @@
 """The design load at a sixth of its rate: 80 MB/s through three brokers to three consumers. The
 busiest thread's time per record limits a broker on a larger machine. See kafka_client/load.go, and
-docs/internals/decisions/kafka-data-path.md for the targets."""
+docs/reference/performance.md for the targets."""
 from rows_kafka import Kafka, Topicfs
 from rows_scaling import touch_memory
 from sides import Failed

@@ -225,8 +225,7 @@ void group_rename(struct group *g, const char *name);
 /* Gives a managed member a partition that it already reads, unless that is unknown or held. */
 void group_grant(struct group *g, uint32_t slot, const uint8_t topic_id[16], uint32_t partition);
 
-/* ---- Members whose files outlive the coordinator (docs/internals/decisions/resumed-members.md)
- * ---- */
+/* ---- Members whose files outlive the coordinator (docs/internals/coordinators.md) ---- */
 
 /* Makes a member with a mount *awaited*. It has no owner, but keeps even its leaving partitions
  * until group_return(), group_leave() or a timeout. The view shows the nonzero ticket until then.

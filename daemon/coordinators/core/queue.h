@@ -1,5 +1,6 @@
 /*
- * One partition of a work queue (docs/internals/decisions/queues.md). This is a pure state machine.
+ * One partition of a work queue (docs/internals/coordinators.md#queues). This is a pure state
+ * machine.
  *
  * Every record below `start` is done. The caller *scans* the later records in offset order, and
  * each one that is not done yet goes through these states:

@@ -1,6 +1,6 @@
 /*
  * Finds a group or queue that has no consumer, that is about to lose records or has lost
- * some, or that turns them into dead letters. docs/internals/decisions/stuck-groups.md has the
+ * some, or that turns them into dead letters. docs/internals/coordinators.md#stuck-groups has the
  * reasons for the rules.
  *
  * A *run* is a time in which the group has a consumer, and a *pause* is the time between two runs.

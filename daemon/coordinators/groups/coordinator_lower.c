@@ -4,7 +4,8 @@
  * committed it proves no loss, and stays.
  *
  * The positions of streams, and commits that arrive after the loss, are checked against the leader
- * epoch in which the records were read. See docs/internals/decisions/lost-input.md.
+ * epoch in which the records were read. See
+ * docs/internals/coordinators.md#offsets-after-a-power-loss.
  */
 #include "daemon/coordinators/groups/coordinator_impl.h"
 

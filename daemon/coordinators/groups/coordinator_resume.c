@@ -1,6 +1,6 @@
 /*
  * Reattaches members to files that have outlived a broker process, a coordinator or a forwarding
- * session (docs/internals/decisions/resumed-members.md).
+ * session (docs/internals/coordinators.md#members-across-a-failover).
  *
  * A member whose file may still be open is *awaited*, and its node gets a roll call. The member is
  * removed when the node has answered without reclaiming it, or has been dead for

@@ -1,6 +1,6 @@
 /*
  * Decides which records an inherited age limit may delete: no dead letters, and nothing from a
- * queue's oldest unfinished job on. See docs/internals/decisions/what-stays.md.
+ * queue's oldest unfinished job on. See docs/internals/storage.md#default-retention.
  *
  * Every replica applies retention, but only a queue's coordinator has its offsets. The coordinator
  * therefore reports them to all brokers periodically. Without a recent report, a queue holds back

@@ -1,5 +1,5 @@
 /*
- * Finds out why a group is stuck (docs/internals/decisions/stuck-groups.md).
+ * Finds out why a group is stuck (docs/internals/coordinators.md#stuck-groups).
  *
  *   coordinator_who.c       identifies the members, whatever their protocol
  *   coordinator_watch.c     samples the progress of each partition, and counts failed members

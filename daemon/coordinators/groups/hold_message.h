@@ -1,6 +1,6 @@
 /*
  * The messages between the transaction coordinator and a group's coordinator, which commit a
- * transaction's offsets in two phases (docs/internals/decisions/sharded-groups.md). Any message may
+ * transaction's offsets in two phases (docs/internals/coordinators.md#shards). Any message may
  * be lost, duplicated or delayed. Each is the data of a FORWARDED_HOLD message, in little-endian
  * order:
  *

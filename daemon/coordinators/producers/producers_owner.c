@@ -9,7 +9,8 @@
  *
  * The previous coordinator may be alive and unaware of the failover. A partition's log is therefore
  * scanned only after part_fence(). From then on the partition leader rejects older coordinators,
- * and everything it holds is committed. docs/internals/decisions/producers.md has the proof.
+ * and everything it holds is committed. docs/internals/coordinators.md#resumable-producers has the
+ * proof.
  *
  * A new partition leader may lack committed lines. Lines in flight therefore end with -ECANCELED at
  * a leader change, and the log is scanned before the producer continues.

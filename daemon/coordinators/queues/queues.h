@@ -1,5 +1,5 @@
 /*
- * Work queues (docs/internals/decisions/queues.md). They build on the group coordinator, which
+ * Work queues (docs/internals/coordinators.md#queues). They build on the group coordinator, which
  * calls them only through queue_hooks.
  */
 #ifndef TOPICFS_DAEMON_QUEUES_H

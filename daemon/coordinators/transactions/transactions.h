@@ -1,5 +1,5 @@
 /*
- * The transaction coordinator (docs/internals/decisions/transactions.md). Data written through
+ * The transaction coordinator (docs/internals/coordinators.md#transactions). Data written through
  * transactions/ID/ is buffered here, and reaches no log until it is committed.
  *
  *   none -- begin --> open -- commit --> committing --> none

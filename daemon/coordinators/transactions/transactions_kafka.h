@@ -1,6 +1,6 @@
 /*
  * The transaction coordinator, as Kafka's requests use it
- * (docs/internals/decisions/transactions.md).
+ * (docs/internals/coordinators.md#transactions).
  *
  * A Kafka producer's transaction is durable. Its batches are *staged* in a log before they are
  * acknowledged, and are copied to their partitions after the commit is decided.

@@ -1,6 +1,6 @@
 /*
  * The switch that spreads the coordinators over the brokers
- * (docs/internals/decisions/sharded-groups.md). Until then, one broker leads all partitions of
+ * (docs/internals/coordinators.md#shards). Until then, one broker leads all partitions of
  * __consumer_offsets, so it can do all the work:
  *
  *   request   BALANCE_SHARD makes new transactions use holds and their shard's data partition

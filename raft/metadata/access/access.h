@@ -1,6 +1,6 @@
 /*
  * The part of the metadata that controls access: users, ACLs and quotas.
- * docs/internals/decisions/access.md has the reasons.
+ * docs/internals/security.md#permissions has the reasons.
  *
  * Each of them is a *table* with its own file and its own encoding of *changes*. The command
  * METADATA_ACCESS carries a list of *sections*, at most one per table and in the order of tables:

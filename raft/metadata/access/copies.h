@@ -1,6 +1,6 @@
 /*
  * Permissions of the topics into which the broker copies records: mirrors, saved tails and
- * dead-letter topics. docs/internals/decisions/access.md has the reasons.
+ * dead-letter topics. docs/internals/security.md#permissions has the reasons.
  */
 #ifndef TOPICFS_METADATA_ACCESS_COPIES_H
 #define TOPICFS_METADATA_ACCESS_COPIES_H

@@ -1,6 +1,7 @@
 /*
- * Auditing, as far as it is part of the metadata state machine. docs/internals/decisions/access.md
- * has the reasons, and daemon/access/audit_writer.c moves the records to the topic.
+ * Auditing, as far as it is part of the metadata state machine.
+ * docs/internals/security.md#permissions has the reasons, and daemon/access/audit_writer.c moves
+ * the records to the topic.
  *
  * Auditing starts with the first METADATA_ACCESS command or with AUDIT_START, and never stops. From
  * then on, applying a user's change also adds its records to the outbox, so the two are atomic.

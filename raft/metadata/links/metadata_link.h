@@ -1,6 +1,6 @@
 /*
  * Links and mirrors in the metadata, and the command that changes them.
- * docs/internals/decisions/mirrors.md has the reasons, and docs/internals/disk-format.md the
+ * docs/internals/mirrors.md has the reasons, and docs/internals/disk-format.md the
  * encoding.
  *
  * The metadata has no position of a mirror, because its log is the only checkpoint.

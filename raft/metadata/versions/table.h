@@ -4,7 +4,7 @@
  *
  * There is no default. If an enumerator has no row, VERSIONS_COVER() fails to compile. If a setting
  * accepts a value that has no row, test_versions fails. Released rows never change. See
- * docs/internals/decisions/versions.md.
+ * docs/internals/replication.md#wire-versions.
  *
  * packaging/tools/downgrade-table copies the quoted comments into docs/operations/upgrade.md.
  */

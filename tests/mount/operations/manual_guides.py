@@ -13,8 +13,8 @@ def save_programs(page, directory):
 
 
 for name in ("producing", "consuming", "consumer-groups", "queues", "exactly-once", "schemas",
-             "retention", "keys", "expected-offset", "job-service", "migrate-from-kafka", "load-data",
-             "read-model"):
+             "retention", "keys", "expected-offset", "job-service", "migrate-from-kafka",
+             "load-data", "read-model"):
     with make_run() as directory:
         save_programs(f"docs/guides/{name}.md", directory)
         check_page(f"docs/guides/{name}.md", directory)

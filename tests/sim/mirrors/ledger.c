@@ -1,5 +1,5 @@
 /*
- * The invariants. The numbers are those of the rules in docs/internals/decisions/mirrors.md.
+ * The invariants. The numbers are those of the rules in docs/internals/mirrors.md.
  *
  *   same_record            2, 4   Both regions have the same record at each mirrored offset.
  *   committed_only         3      A mirror has no marker, and no aborted or uncommitted record.

@@ -1,6 +1,6 @@
 /*
  * A group's *roster*: its members that are Kafka clients
- * (docs/internals/decisions/kafka-members.md).
+ * (docs/internals/coordinators.md#kafka-members).
  *
  * The roster is a pure state machine on top of the group's *core*
  * (daemon/coordinators/core/group.h), which the file readers also use. Its kind is that of its
