@@ -11,7 +11,7 @@
 #include "lib/base/hash.h"
 #include "raft/metadata/versions/versions.h"
 
-#define RELEASED 11U
+#define RELEASED 12U
 
 /* Adds the name, the version and the bounds that the last release accepts to a hash. */
 static void add_setting(uint64_t *hash, enum setting_owner owner, unsigned idx, struct setting s)
@@ -51,7 +51,7 @@ static void test_released_settings_stay(void **state)
 		add_setting(&hash, SETTING_OF_GROUP, i, group_setting_table[i]);
 	for (unsigned i = 0; i < OVERRIDE_CNT; i++)
 		add_setting(&hash, SETTING_OF_BROKER, i, override_setting(i));
-	assert_int_equal(hash, 0x36a0665744783c01);
+	assert_int_equal(hash, 0x32a55efd9e3cac63);
 }
 
 /* Forgetting to raise the version in a copied row would add a name to a release. */
@@ -68,7 +68,7 @@ static void test_releases_gain_no_rows(void **state)
 	/* clang-format on */
 	static const struct {
 		unsigned version, row_cnt;
-	} releases[] = { { 2, 53 }, { 8, 84 }, { 9, 97 }, { 10, 113 }, { 11, 117 } };
+	} releases[] = { { 2, 53 }, { 8, 84 }, { 9, 97 }, { 10, 113 }, { 11, 117 }, { 12, 139 } };
 
 	for (size_t r = 0; r < ARRAY_CNT(releases); r++) {
 		unsigned cnt = 0;
