@@ -138,7 +138,7 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 	else if (verdict == ACL_DENIED_BY_MODE && on->type == ACL_CLUSTER)
 		snprintf(reason, sizeof(reason), "only root and the broker's user have it");
 	else if (verdict == ACL_DENIED_BY_MODE && want & MAY_OWN && uid != on->uid)
-		snprintf(reason, sizeof(reason), "only the owner or root has it");
+		snprintf(reason, sizeof(reason), "only the owner or root has it without an ACL");
 	else if (has_other_bits && host_ignores_others(host))
 		snprintf(reason, sizeof(reason),
 			 "no ACL allows it, and allow.everyone.if.no.acl.found is false");

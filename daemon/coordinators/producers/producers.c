@@ -424,8 +424,8 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 	if (old && producers_differ(p, pos, data, MIN(old, known)))
 		return why_fail(
 			why, -EINVAL,
-			"the data differs from the bytes already stored from position %llu; a "
-			"different file needs a new ID",
+			"the data differs from the bytes already stored from position %llu; undo "
+			"the change, unless this is another file: a new ID stores every line again",
 			(unsigned long long)pos);
 	*ret_known = known;
 	return 0;

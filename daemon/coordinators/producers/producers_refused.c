@@ -190,7 +190,7 @@ void producers_on_refused(struct producers *all, struct producer *p, const char 
 	const struct be_why cause = *why;
 	uint64_t size = p->s.at.pos + p->tail.len, first = 0;
 	size_t begin, end = 0, cnt = 0;
-	char where[180];
+	char where[200], remedy[64] = "correct them, or";
 	int r;
 
 	do {
@@ -206,10 +206,13 @@ void producers_on_refused(struct producers *all, struct producer *p, const char 
 	} while (!r && end < len);
 	if ((r && r != -EBADMSG) || !end)
 		return;
+	if (first < size)
+		snprintf(remedy, sizeof(remedy), "bytes before %llu cannot change, so",
+			 (unsigned long long)size);
 	snprintf(where, sizeof(where),
-		 "; bad lines: %zu, the first at byte %llu; correct them, or "
+		 "; bad lines: %zu, the first at byte %llu; %s "
 		 "add " PRODUCER_SKIP_OPTION "%llu to the producer's name to skip them",
-		 cnt, (unsigned long long)first, (unsigned long long)size + end);
+		 cnt, (unsigned long long)first, remedy, (unsigned long long)size + end);
 	snprintf(why->text, sizeof(why->text), "%.*s%s",
 		 (int)(sizeof(why->text) - 1 - strlen(where)), cause.text, where);
 }

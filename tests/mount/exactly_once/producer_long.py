@@ -28,7 +28,7 @@ with Broker() as broker:
     with opened(file, os.O_WRONLY) as fd:
         assert_errno("EMSGSIZE", os.pwrite, fd, mixed, start)
         assert_errors_line(" EMSGSIZE .*producers/host7: .* bad lines: 3, the first at byte "
-                           f"{start + 2}; .* @skip={start + len(mixed)} ")
+                           f"{start + 2}; correct them, or add @skip={start + len(mixed)} ")
         assert_errno("EMSGSIZE", os.pwrite, fd, mixed, start)
         assert_eq(start, os.stat(file).st_size)
     # Only the lines that start before the position are skipped.
@@ -69,6 +69,11 @@ with Broker() as broker:
     append("t/config", b"schema=number\n")
     append("t/producers/c", b"1")
     assert_errno("EBADMSG", append, "t/producers/c", b"x\n2\n")
-    assert_errors_line(" EBADMSG .*producers/c: .* bad lines: 1, the first at byte 0; ")
+    # No advice may lead from a correction that cannot work to a new ID, which repeats records.
+    assert_errors_line(" EBADMSG .*producers/c: .* bad lines: 1, the first at byte 0; bytes "
+                       "before 1 cannot change, so add @skip=3 ")
+    with opened(topic("t/producers/c"), os.O_WRONLY) as fd:
+        assert_errno("EINVAL", os.write, fd, b"7\n2\n")
+    assert_errors_line(" EINVAL .*producers/c: .* a new ID stores every line again")
     append("t/producers/c@skip=1", b"x\n2\n3\n")
     assert_eq(before + b"e\nf\ng\nh\ni\nj\n2\n3\n", read("t/0"))
