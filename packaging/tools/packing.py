@@ -68,6 +68,17 @@ class Build:
             self.strip = f"{self.triplet}-strip"
         self.platform = {"architecture": ARCHITECTURES.get(architecture, architecture),
                          "os": "linux"}
+        listing = query(self.root, "--search", f"*/lib/{self.triplet}/*.so*")
+        self.packaged = {os.path.basename(line) for line in listing.splitlines()}
+
+    def find_library(self, path: str) -> str | None:
+        """Returns Debian's file. A compiler that was installed by hand can add a newer libstdc++,
+        to which ldconfig then points the name."""
+        for name in (self.root + path, f"{self.root}/usr{path}"):
+            for file in glob.glob(glob.escape(name)) + sorted(glob.glob(glob.escape(name) + ".*")):
+                if os.path.basename(os.path.realpath(file)) in self.packaged:
+                    return file
+        return None
 
     def add_libraries(self, program: str, found: dict[str, str]) -> None:
         """Adds the loader and the libraries of a program. `found` maps their paths in the image to
@@ -79,11 +90,11 @@ class Build:
             if any(known.endswith("/" + name) for known in found):
                 continue
             path = f"/lib/{self.triplet}/{name}"
-            files = [f for f in (self.root + path, f"{self.root}/usr{path}") if os.path.exists(f)]
-            if not files:
-                sys.exit(f"topicfs: {program} needs {name}, which is not installed")
-            found[path] = files[0]
-            self.add_libraries(files[0], found)
+            file = self.find_library(path)
+            if not file:
+                sys.exit(f"topicfs: {program} needs {name}, which no installed package has")
+            found[path] = file
+            self.add_libraries(file, found)
 
     def packages_of(self, files: list[str]) -> set[str]:
         """dpkg knows a file either below /lib or below /usr/lib. It fails for an unknown file."""

@@ -1,6 +1,7 @@
 #!/bin/bash
 # The Debian package has the required files and passes lintian. systemd accepts its units, and the
-# broker accepts its settings. A purge deletes no data without confirmation.
+# broker accepts its settings. A purge deletes no data without confirmation. The archive builds and
+# runs too.
 . "$LIB/lib.sh"
 
 # The result does not depend on TOPICFS_REFUSE, so run only once.
@@ -81,6 +82,13 @@ sed -i 's/^#\([a-z.]*=.\)/\1/' root/etc/topicfs/broker.conf
 restart_broker --dir root/etc/topicfs
 assert_same wanted "$T/t/config"
 stop_broker
+
+make -s -C "$SOURCE" dist >made 2>&1 || fail "$(tail -n 20 made)"
+mkdir archive
+name=topicfs-$(dpkg-deb -f "$package" Version)-linux-$(dpkg --print-architecture)
+tar -xf "$SOURCE/build/$name.tar.gz" --strip-components=1 -C archive
+assert_eq "$version" "$(archive/bin/topicfs --version)"
+assert_eq "$(printf '%s\n' topicfs-http.1 topicfs.1)" "$(LC_ALL=C ls archive/share/man/man1)"
 
 # purge ANSWER: runs postrm with this debconf answer. "none" means that debconf is not installed.
 purge() {
