@@ -48,6 +48,23 @@ static int file_error(const char *path, char ret_sentence[SENTENCE_MAX])
 			       errno ? strerror(errno) : reason_of(ERR_peek_error()));
 }
 
+/* An expired certificate passes, because health and the peers report that. */
+static bool is_from_own_authority(SSL_CTX *ctx)
+{
+	X509_STORE_CTX *check = X509_STORE_CTX_new();
+	STACK_OF(X509) *chain = NULL;
+	bool is_good = check && SSL_CTX_get0_chain_certs(ctx, &chain) &&
+		       X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(ctx),
+					   SSL_CTX_get0_certificate(ctx), chain);
+
+	if (is_good)
+		X509_STORE_CTX_set_flags(check,
+					 X509_V_FLAG_NO_CHECK_TIME | X509_V_FLAG_IGNORE_CRITICAL);
+	is_good = is_good && X509_verify_cert(check) == 1;
+	X509_STORE_CTX_free(check);
+	return is_good;
+}
+
 static int load(struct tls *t, SSL_CTX *ctx, char ret_sentence[SENTENCE_MAX])
 {
 	struct id_scope scope = { 0 };
@@ -61,6 +78,9 @@ static int load(struct tls *t, SSL_CTX *ctx, char ret_sentence[SENTENCE_MAX])
 		return file_error(t->path[KEY], ret_sentence);
 	if (SSL_CTX_load_verify_locations(ctx, t->path[AUTHORITY], NULL) != 1)
 		return file_error(t->path[AUTHORITY], ret_sentence);
+	if (!is_from_own_authority(ctx))
+		return sentence_refuse(ret_sentence, "%s is not from an authority in %s",
+				       t->path[OWN], t->path[AUTHORITY]);
 	r = cert_scope_get(SSL_CTX_get0_certificate(ctx), &scope);
 	if (r && r != -ENOENT)
 		return sentence_refuse(ret_sentence, "%s has an invalid list of uids",

@@ -57,14 +57,14 @@ with Cluster("--certs", CERTS) as cluster:
     for what in "other", "ended", "another", "mount", "none":
         before = strangers()
         for name in good:
-            if what == "other":
-                shutil.copy(f"{OTHERS}/{name}", f"{CERTS}/{name}")
-            elif what in ("another", "mount"):
+            if what in ("another", "mount"):
                 of = "2" if what == "another" else "web"
                 shutil.copy(f"{CERTS}/{name.replace('3', of)}", f"{CERTS}/{name}")
         if what == "ended":
             run(TOPICFS, "cert", "--days", "0", CERTS, "3@127.0.0.1", cwd=CASE_DIR)
         argv = third.argv
+        if what == "other":
+            third.argv = [OTHERS if word == CERTS else word for word in argv]
         if what == "none":
             third.argv = [word for word in argv if word not in ("--certs", CERTS)]
         third.start()
@@ -92,6 +92,11 @@ with Cluster("--certs", CERTS) as cluster:
         f.write("no certificate\n")
     wait_until(lambda: "/1.pem cannot be used: no start line; the previous certificates stay in use"
                in cluster[1].said(), 10)
+    # A renewal from the wrong authority would cut the broker off at its next connection.
+    for name in "2.key", "2.pem":
+        shutil.copy(f"{OTHERS}/{name}", f"{CERTS}/{name}")
+    wait_until(lambda: re.search("/2.pem is not from an authority in .*/ca.pem.*; the previous "
+                                 "certificates stay in use", cluster[2].said()), 10)
     make_certs(CERTS, "--days", "100")
     wait_until(lambda: days(cluster[1]) in (99, 100), 10, "new files count")
     assert re.search(r"reloaded .*/1\.pem; new connections use it", cluster[1].said())
