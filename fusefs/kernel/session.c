@@ -254,7 +254,7 @@ int session_prepare(const char *dir, struct session_why *why)
 	if (access("/dev/fuse", F_OK)) {
 		snprintf(why->text, sizeof(why->text),
 			 "/dev/fuse is missing: load the module (modprobe fuse), or start the "
-			 "container with --device /dev/fuse");
+			 "container with --device /dev/fuse; a broker also runs without --mount");
 		return -ENODEV;
 	}
 	for (size_t i = 0; i < ARRAY_CNT(timeouts); i++) {
@@ -310,7 +310,7 @@ static void why_not_mounted(const char *dir, struct session_why *why)
 		snprintf(
 			why->text, sizeof(why->text),
 			"%s: /dev/fuse cannot be opened by this user (%s): run as root, or ask for "
-			"chmod 666 /dev/fuse",
+			"chmod 666 /dev/fuse; a broker also runs without --mount",
 			dir, strerror(errno));
 	else if (geteuid() && !has_fusermount())
 		snprintf(why->text, sizeof(why->text),

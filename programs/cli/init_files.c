@@ -74,19 +74,30 @@ static void put_path_variable(struct buf *out, const char *name, const char *cwd
 	buf_printf(out, "/%s'\n", file);
 }
 
+static void put_new_urls(struct buf *out, const struct init_plan *plan)
+{
+	for (unsigned i = plan->old_cnt; i < plan->cnt; i++)
+		buf_printf(out, "%shttps://%s:%u", i ? "," : "", plan->brokers[i].host,
+			   INIT_HTTP_PORT + plan->brokers[i].place);
+	buf_put_str(out, "'\n");
+}
+
+static int extend_environment(struct writer *w)
+{
+	buf_put_str(&w->text, "\nexport TOPICFS_URL=\"$TOPICFS_URL\"'");
+	put_new_urls(&w->text, w->plan);
+	return write_text(w, INIT_ADMIN "/env", O_APPEND, 0);
+}
+
 static int write_environment(struct writer *w)
 {
-	const struct init_plan *plan = w->plan;
 	char cwd[PATH_MAX];
 
 	if (!getcwd(cwd, sizeof(cwd)))
 		return fail(w, "the current directory", -errno);
 	buf_put_str(&w->text, "# After `. " INIT_ADMIN "/env`, topicfs commands log in as the "
 			      "administrator.\nexport TOPICFS_URL='");
-	for (unsigned i = 0; i < plan->cnt; i++)
-		buf_printf(&w->text, "%shttps://%s:%u", i ? "," : "", plan->brokers[i].host,
-			   INIT_HTTP_PORT + plan->brokers[i].place);
-	buf_put_str(&w->text, "'\n");
+	put_new_urls(&w->text, w->plan);
 	put_path_variable(&w->text, "TOPICFS_CA_FILE", cwd, INIT_ADMIN "/ca.pem");
 	buf_put_str(&w->text, "export TOPICFS_USER=root\n");
 	put_path_variable(&w->text, "TOPICFS_PASSWORD_FILE", cwd, PASSWORD_FILE);
@@ -126,6 +137,7 @@ static int write_options(struct writer *w, const struct init_broker *b, const ch
 {
 	/* A gateway listens on an address, and a name may have another one on its own host. */
 	const char *local = b->has_name ? "0.0.0.0" : b->host;
+	const struct init_plan *plan = w->plan;
 
 	buf_printf(&w->text,
 		   "# The options of this broker, one per line. Paths are relative to this "
@@ -134,8 +146,10 @@ static int write_options(struct writer *w, const struct init_broker *b, const ch
 		   "options.\n"
 		   "--data data\n--mount mnt\n\n--node %u\n--listen %s:%u\n--cluster ",
 		   b->node, b->host, b->port);
-	for (unsigned i = 0; i < w->plan->cnt; i++)
-		put_entry(&w->text, &w->plan->brokers[i], i + 1 < w->plan->cnt ? "," : "\n");
+	/* A broker admits those that it lists, so added brokers must not list each other. */
+	for (unsigned i = 0; i < (plan->old_cnt ?: plan->cnt - 1); i++)
+		put_entry(&w->text, &plan->brokers[i], ",");
+	put_entry(&w->text, plan->old_cnt ? b : &plan->brokers[plan->cnt - 1], "\n");
 	buf_printf(&w->text, "--certs certs\n\n--http %s:%u\n--kafka %s:%u\n--advertise %s:%u\n",
 		   local, INIT_HTTP_PORT + b->place, local, INIT_KAFKA_PORT + b->place, b->host,
 		   INIT_KAFKA_PORT + b->place);
@@ -146,15 +160,16 @@ static int write_options(struct writer *w, const struct init_broker *b, const ch
 
 static int write_settings(struct writer *w, const char *dir)
 {
-	buf_put_str(&w->text,
-		    "# The settings of this broker, one NAME=VALUE per line. Give all brokers the "
-		    "same file.\n"
-		    "# To apply a change, run `topicfs reload`. `topicfs broker --help` lists all "
-		    "settings.\n"
-		    "\n"
-		    "# A local account gets only what it owns, or what its group or an ACL "
-		    "grants.\n"
-		    "allow.everyone.if.no.acl.found=false\n");
+	buf_put_str(
+		&w->text,
+		"# The settings of this broker, one NAME=VALUE per line. Give all brokers the "
+		"same file.\n"
+		"# To apply a change, run `topicfs reload` on the mount or the data directory.\n"
+		"# `topicfs broker --help` lists all settings.\n"
+		"\n"
+		"# A local account gets only what it owns, or what its group or an ACL "
+		"grants.\n"
+		"allow.everyone.if.no.acl.found=false\n");
 	return create(w, dir, "broker.conf", 0644);
 }
 
@@ -215,6 +230,8 @@ static int write_all(struct writer *w)
 
 	for (unsigned i = plan->old_cnt; !r && i < plan->cnt; i++)
 		r = write_broker(w, &plan->brokers[i]);
+	if (!r && plan->old_cnt)
+		r = extend_environment(w);
 	/* An editor may have left the last line without a newline. */
 	buf_put_str(&w->text, plan->old_cnt ? "\n" : "# The brokers that `topicfs init` knows.\n");
 	for (unsigned i = plan->old_cnt; i < plan->cnt; i++)
