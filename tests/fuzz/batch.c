@@ -9,6 +9,7 @@
 #include "lib/record/format.h"
 #include "tests/lib/fuzz.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #define SEED 0x1234567890abcdefULL
@@ -148,6 +149,8 @@ static void try_batch(const uint8_t *data, size_t len, unsigned flags, struct fu
 		le64_store(desc + 8, hash_xxh3_seed(desc + 16, h.total_len - 16, SEED));
 	if (format_is_skip(&h))
 		check_skip(desc, &h);
+	else if (h.attr & BATCH_COMPRESSED) /* It has no table of records. */
+		CHECK(format_get_records(desc, NULL, &h, NULL) == -EBADMSG);
 	else if (!format_check_batch(desc, &h, SEED))
 		try_values(desc, &h, flags, in);
 	free(desc);
