@@ -109,6 +109,24 @@ static void put(const struct wire_message *m, struct buf *b)
 	}
 }
 
+/* The length without the optional fields at the end, which release 0.4.0 does not send. */
+static size_t required_len(const struct wire_message *m)
+{
+	static struct wire_message bare;
+	struct buf b = { 0 };
+	size_t len;
+
+	bare = *m;
+	if (m->kind == WIRE_FETCH)
+		bare.fetch.is_unread = false;
+	if (m->kind == WIRE_LACK)
+		bare.purged_end = 0;
+	put(&bare, &b);
+	len = b.len;
+	buf_fini(&b);
+	return len;
+}
+
 static void check_cut(const uint8_t *data, size_t len)
 {
 	static struct wire_message m;
@@ -149,8 +167,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 			check_key_records(&m);
 		put(&m, &a);
 		CHECK(!buf_err(&a) && a.len + m.len <= len);
-		check_cut(data, a.len - 1);
-		check_cut(data, data[len - 1] % a.len);
+		check_cut(data, required_len(&m) - 1);
+		check_cut(data, data[len - 1] % required_len(&m));
 		buf_put(&a, m.data, m.len);
 		CHECK(!wire_get(a.data, a.len, &again));
 		put(&again, &b);
