@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # Followers on a thin mount outlast an outage in which other calls time out, and print each record
 # once.
+from pathlib import Path
+
 from families import PROGRAMS, Follower
 from thin import *
 
@@ -31,9 +33,11 @@ with (Broker(), Gateway() as gateway, ThinMount("thin", gateway.url) as mount,
     wait_until(lambda: is_stopped(reopener.pid))
     gateway.kill()
     reopener.kill(signal.SIGCONT)
+    # The kernel queues all lookups of one name behind the first, which may be a follower's.
     for pid in reopener.pid, followers[0].process.pid:
-        wait_until(lambda: sleep_in_mount(pid))
-    assert_errno("EHOSTUNREACH", os.stat, mount.path("topics/t/0"))
+        wait_until(lambda: sleep_in_mount(pid)
+                   or "d_alloc_parallel" in Path(f"/proc/{pid}/stack").read_text())
+    assert_errno("EHOSTUNREACH", os.stat, mount.path("topics/t/config"))
     append("t/0", b"after\n")
     gateway.start()
     assert_eq(b"before\nafter\n", reopener.result(30))
