@@ -57,7 +57,8 @@ $(B)/%.o: %.c $(B)/flags
 # Tests spell their 16-byte IDs as text.
 $(B)/tests/%.o: private CFLAGS += -Wno-unterminated-string-initialization
 
-$(FOLDERS:%=$(B)/%.a) $(B)/tests/lib.a:
+# An archive without objects must also wait until the cross tools are installed.
+$(FOLDERS:%=$(B)/%.a) $(B)/tests/lib.a: | $(B)/flags
 	@rm -f $@
 	$(TOOL_PREFIX)ar rcs $@ $^
 $(foreach f,$(FOLDERS),$(eval $(B)/$(f).a: $(call obj,$(call sources,$(f)))))
