@@ -160,7 +160,9 @@ def check_brokers():
         on_ipv6 = {int(port, 16) for port in re.findall(r" 0{32}:(\w+) 0{32}:0000 0A", f.read())}
     assert_eq({8080, 9092, 9094}, on_ipv6)
     produce(bootstrap, "orders", lines, *anna)
-    assert "segment.bytes=536870912\n" in pod_file("streams", "topicfs-0", "topics/orders/config")
+    # Only anna may describe the topic that she has created.
+    orders = http(url_of("topicfs-0", "/api/v1/topics/orders"), "annas-token", context)[1]
+    assert_eq("536870912", json.loads(orders)["config"]["segment.bytes"])
 
 
 def check_mount():

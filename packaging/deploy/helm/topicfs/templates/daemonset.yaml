@@ -26,7 +26,7 @@ spec:
         # Each mount needs a certificate of its own. Only this container sees ca.key.
         - name: certificate
           {{- include "topicfs.image" . | nindent 10 }}
-          args: [cert, /certs, $(POD_NAME)@$(POD_NAME)]
+          args: [cert, --uids, all, /certs, $(POD_NAME)@$(POD_NAME)]
           env:
             - name: POD_NAME
               valueFrom:
