@@ -80,7 +80,10 @@ def check_tokens(podman):
     assert_eq(401, http(f"http://{address}:8080/api/v1/topics")[0])
     produce(address, "private", ["one"], *login(2001, "annas-token"))
     assert_consumes(address, "private", ["one"], *login(2001, "annas-token"))
-    podman("exec", "secured", "topicfs", "file", "/data", "cat", "topics/private/0")
+    # A login's topic is closed to the image's user, but not to root.
+    cat = "secured", "topicfs", "file", "/data", "cat", "topics/private/0"
+    assert b"has no describe permission" in call("podman", "exec", *cat, check=False).stderr
+    assert_eq(b"one\n", call("podman", "exec", "--user=0", *cat).stdout)
     denied = call("kcat", "-b", address, "-P", "-t", "private", *login(2002, "berts-token"),
                   stdin=b"two\n", check=False)
     assert b"authorization failed" in denied.stderr, denied.stderr

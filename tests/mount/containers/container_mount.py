@@ -30,7 +30,9 @@ with case_podman() as podman:
     assert_consumes(podman.address("broker"), "orders", ["one"])
 
     assert_eq(0, podman.stop("broker"))
-    assert_eq([], os.listdir(f"{shared}/topicfs"), "the mount is removed")
+    # Only the dangling links that protect the mount point remain.
+    assert all(entry.is_symlink() and not os.path.exists(entry)
+               for entry in os.scandir(f"{shared}/topicfs")), "the mount is removed"
     podman("start", "broker")
     wait_for_gateways(podman, "broker", 2)
     append_as(2001, b"two\n")
