@@ -121,7 +121,7 @@ static void take_clock(const struct cluster *c, struct peer *p, int64_t skew_ms)
 static void share_clocks(const struct cluster *c)
 {
 	const struct metadata *md = host_metadata(c->host);
-	struct store_clocks others = { CLOCKS_NONE };
+	struct store_clocks others = { .state = CLOCKS_NONE };
 	int64_t skews[METADATA_BROKER_MAX];
 	unsigned cnt = 0, other_cnt = 0;
 
