@@ -8,11 +8,13 @@ MAKEFLAGS += --no-builtin-rules
 comma := ,
 include packaging/mk/cross.mk
 B := build$(CROSS:%=-%)$(if $(COV),-coverage)$(if $(SAN),-$(subst $(comma),-,$(SAN))$(SAN_OPT))
-CC := $(if $(CROSS),clang-22 --target=$(triplet_$(ARCH)) --sysroot=$(SYSROOT),gcc)
+CC := $(if $(CROSS),$(CROSS_CC),gcc)
 CFLAGS := -std=gnu23 -O2 -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
 	-Wno-unused-parameter -fno-strict-aliasing
 # Full debug information takes a quarter of the compile time. CI needs only line numbers.
 CFLAGS += $(if $(CI),-g1 -Werror,-g)
+# gcc decides which warnings the source must avoid, and clang has more.
+CFLAGS += $(if $(CROSS),-Wno-missing-field-initializers -Wno-string-plus-int)
 # All brokers of a cluster must get the same results from the same input. arm64 would otherwise have
 # an unsigned char, and would round a multiplication and an addition only once.
 ifeq ($(filter x86_64,$(if $(CROSS),$(firstword $(subst -, ,$(TOOL_PREFIX))),$(shell uname -m))),)
@@ -76,7 +78,7 @@ $(B)/topicfs-mirror: $(B)/programs/mirror/server/main.o $(call archives,programs
 # The archive's launcher has no C library, and therefore no sanitizer or coverage either.
 $(B)/launcher: lib/io/launcher.c lib/io/bundle_layout.h $(B)/flags
 	$(CC) $(CPPFLAGS) $(filter -std=% -W%,$(CFLAGS)) -O2 -ffreestanding -fno-stack-protector \
-		-fno-tree-loop-distribute-patterns -fno-pie -no-pie -nostdlib -static -s -o $@ $<
+		-fno-pie -nostdlib -static -s -o $@ $<
 $(B)/programs/http/asset.o: $(http_ASSETS:%=programs/http/%)
 
 # Changing the flags (CI=true, another compiler) or the sysroot rebuilds everything.

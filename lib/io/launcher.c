@@ -9,7 +9,7 @@
 
 #include <elf.h>
 #include <fcntl.h>
-#include <limits.h>
+#include <linux/limits.h>
 #include <stddef.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>

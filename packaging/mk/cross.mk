@@ -15,6 +15,7 @@ NATIVE := $(shell dpkg --print-architecture 2>/dev/null)
 CROSS := $(filter-out $(NATIVE),$(ARCH))
 TOOL_PREFIX := $(CROSS:%=$(triplet_$(ARCH))-)
 SYSROOT := $(CROSS:%=build/sysroot-%)
+CROSS_CC := clang-22 --target=$(triplet_$(ARCH)) --sysroot=$(SYSROOT) --gcc-toolchain=/usr
 
 build/sysroot-%/unpacked: packaging/tools/sysroot packaging/debian/control
 	@packaging/tools/setup cross-$*

@@ -85,6 +85,6 @@ int coordinator_import(struct coordinator *c, struct group_import *import, struc
 						 : "the local group is a queue");
 	r = store(c, g, import);
 	return !r ? 0
-		  : why_fail(why, r,
+		  : why_fail(why, r, "%s",
 			     r == -EAGAIN ? "the offsets are not synced yet" : log_errno_name(r));
 }
