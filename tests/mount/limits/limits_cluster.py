@@ -154,7 +154,8 @@ def partitions(rig):
     wait_until(is_written, PATIENCE_S, "the last partition has both replicas")
     (described,) = rig.kafka().call("Metadata", 1, Topics=[{"Name": "wide"}])["Topics"]
     assert_eq(65536, len(described["Partitions"]))
-    return lambda node: assert_eq(b"last\n", node.read("topics/wide/65535"))
+    # If one of two replicas is left, a new leader cannot confirm the end, so the read names it.
+    return lambda node: assert_eq(b"last\n", node.read("topics/wide/65535@0..1"))
 
 
 @probe("Idempotent producers remembered per partition", long=True)
