@@ -28,7 +28,7 @@ struct cachestat_counts {
 
 static bool has_pages(int fd, const struct cachestat_range *range, uint64_t page)
 {
-	char *map = mmap(NULL, range->len, PROT_NONE, MAP_PRIVATE, fd, (off_t)range->off);
+	char *map = mmap(NULL, range->len, PROT_READ, MAP_PRIVATE, fd, (off_t)range->off);
 	unsigned char states[256];
 	bool ret = true;
 
