@@ -121,7 +121,7 @@ def descriptors(rig):
 def bodies(rig):
     """Each upload holds 64 MiB while it waits for the user's byte rate."""
     rig.create("t")
-    os.chmod(rig.node.path("topics/t"), 0o777)
+    rig.node.append("cluster/acls", b"allow User:* write topic t\n")
     set_quotas(f"user={BOB} producer_byte_rate=1", mount=rig.node.mnt)
     body, bob = (b"x" * 999 + b"\n") * 40000, web_as(rig, BOB)
     for _ in range(4):
@@ -144,6 +144,7 @@ def members(rig):
         return session.response["ErrorCode"]
 
     rig.create("t")
+    rig.node.append("cluster/acls", b"allow User:* read topic t\nallow User:* read group *\n")
     for name in ["q", *(f"g{i}" for i in range(65))]:
         os.mkdir(rig.node.path("groups/" + name))
         rig.node.append(f"groups/{name}/config",
