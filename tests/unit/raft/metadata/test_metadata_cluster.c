@@ -34,7 +34,7 @@ static uint32_t dice(uint32_t sides)
 
 static void name_of(uint32_t topic, char ret[8])
 {
-	snprintf(ret, 8, "t%u", topic);
+	snprintf(ret, 8, "t%u", (uint8_t)topic);
 }
 
 static const struct metadata_topic *topic_of(const struct metadata *md, uint32_t topic)
