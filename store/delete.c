@@ -207,7 +207,7 @@ static bool is_in_use(const struct store *s, const char *dir, const struct owner
 {
 	const struct part *part = store_part_find(s, o->topic_id, o->partition);
 
-	return part && part->plog && !strcmp(part->plog->dir, dir);
+	return (part && part->plog && !strcmp(part->plog->dir, dir)) || store_is_recovering(s, dir);
 }
 
 /* Whether the directory is waiting for its rename. */
@@ -415,7 +415,8 @@ static int sweep_name(void *ctx, const char *name)
 	} else if (o.partition == partition &&
 		   ((u && !u->is_spared) ||
 		    by->is_deleted(by->ctx, topic, o.topic_id, partition))) {
-		return sweep_deleted(sw->s, name, &o);
+		/* A replica that moved away while it was open may still be syncing. */
+		return is_in_use(sw->s, name, &o) ? 0 : sweep_deleted(sw->s, name, &o);
 	}
 	if (!u)
 		put_unswept(sw->s, name, &o, true, 0);

@@ -389,16 +389,20 @@ int store_wait(struct store *s, store_done_fn *is_done, void *ctx)
 	return err;
 }
 
-/* Whether no log is being recovered in this directory, including a log of a deleted topic. */
-static bool dir_is_free(struct store *s, void *dir)
+bool store_is_recovering(const struct store *s, const char *dir)
 {
 	LIST_FOREACH(node, &s->opening) {
 		const struct part *part = LIST_ENTRY(node, struct part, opening_link);
 
 		if (!strcmp(part->opening->box->dir, dir))
-			return false;
+			return true;
 	}
-	return true;
+	return false;
+}
+
+static bool dir_is_free(struct store *s, void *dir)
+{
+	return !store_is_recovering(s, dir);
 }
 
 int store_plog(struct store *s, const char *topic, const uint8_t topic_id[16], uint32_t partition,
@@ -502,7 +506,7 @@ int store_plog_begin(struct store *s, const char *topic, const uint8_t topic_id[
 		return 0;
 	}
 	snprintf(dir, sizeof(dir), "%s-%u", topic, partition);
-	if (!dir_is_free(s, dir))
+	if (store_is_recovering(s, dir))
 		return -EAGAIN;
 	if (!part && partition >= IMMEDIATE_DIRS) {
 		if (s->opening_cnt >= CREATIONS_MAX)

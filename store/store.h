@@ -309,7 +309,8 @@ struct store_sweeper {
 /*
  * Call at startup, after the metadata was replayed. Removes the directories of deleted partitions,
  * and reports those that are neither known nor deleted. Such a directory stays as it is, until a
- * partition needs its name. It is then renamed to "….stray".
+ * partition needs its name. It is then renamed to "….stray". The directory of a log that is open or
+ * being opened is left to store_delete().
  */
 MUST_CHECK int store_sweep(struct store *s, const struct store_sweeper *sweeper);
 

@@ -603,6 +603,8 @@ MUST_CHECK int store_plog_settle(struct disk *d, struct plog *p);
 bool store_opening_on_disk(struct store *s, struct disk_req *req);
 /* True: the partition is being opened, and is deleted after that. */
 bool store_opening_delete(struct part *part);
+/* Whether a log is being recovered in this directory, including a log of a deleted topic. */
+bool store_is_recovering(const struct store *s, const char *dir);
 /* Takes NULL; no helper thread is at work on it any more. */
 void store_opening_free(struct opening *o);
 

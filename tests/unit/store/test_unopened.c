@@ -514,6 +514,42 @@ static void test_a_swept_replica_leaves_no_end_in_the_checkpoint(void **state)
 	lose_power(f);
 }
 
+/* The broker deletes an open replica in several steps, and the sweep can come between them. */
+static void test_the_sweep_leaves_an_open_replica_to_its_owner(void **state)
+{
+	struct fixture *f = *state;
+	struct disk_stat st;
+	struct plog *p;
+
+	two_lines(f);
+	p = plog_ok(f, 0, &PLOG);
+	sweep_first(f);
+	assert_int_equal(store_settle_log(f->s, p), 0);
+	assert_int_equal(disk_stat(f->d, "orders-0", &st), 0);
+	assert_int_equal(store_forget_log(f->s, p), 0);
+	assert_int_equal(store_delete(f->s, "orders", ID, 0), 0);
+	assert_int_equal(disk_stat(f->d, "orders-0", &st), -ENOENT);
+}
+
+static void test_the_sweep_leaves_a_recovering_replica_to_its_owner(void **state)
+{
+	struct fixture *f = *state;
+	struct disk_stat st;
+	struct plog *p;
+
+	two_lines(f);
+	settle(f);
+	simdisk_kill(f->sim);
+	bury(f);
+	open_ok(f);
+	assert_int_equal(store_plog_begin(f->s, "orders", ID, 0, &PLOG, 1, &p), -EINPROGRESS);
+	sweep_first(f);
+	assert_int_equal(disk_stat(f->d, "orders-0", &st), 0);
+	assert_int_equal(store_delete(f->s, "orders", ID, 0), 0);
+	pump(f);
+	assert_int_equal(disk_stat(f->d, "orders-0", &st), -ENOENT);
+}
+
 static void count_unknown(void *ctx, const char *dir)
 {
 	++*(unsigned *)ctx;
@@ -591,6 +627,8 @@ int main(void)
 		CASE(test_a_replica_returns_after_a_kill_during_its_move),
 		CASE(test_a_second_kill_finds_the_restarted_journal),
 		CASE(test_a_swept_replica_leaves_no_end_in_the_checkpoint),
+		CASE(test_the_sweep_leaves_an_open_replica_to_its_owner),
+		CASE(test_the_sweep_leaves_a_recovering_replica_to_its_owner),
 		CASE(test_startup_removes_only_renamed_directories),
 		CASE(test_records_without_an_owner_are_reported),
 	};
