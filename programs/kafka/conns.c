@@ -52,7 +52,10 @@ bool conns_enter(struct conns *all)
 	kept = all->has_logins
 		       ? 0
 		       : MIN(all->resting_cnt, (unsigned)tally_reserve(all->descriptor_max));
-	has_room = all->cnt < all->max && descriptor_cnt(all) + 2 + kept <= all->descriptor_max;
+	/* With logins, the seats set the limit. `cnt` includes connections that have lost theirs.
+	 */
+	has_room = (all->has_logins || all->cnt < all->max) &&
+		   descriptor_cnt(all) + 2 + kept <= all->descriptor_max;
 	all->cnt += has_room;
 	pthread_mutex_unlock(&all->lock);
 	return has_room;

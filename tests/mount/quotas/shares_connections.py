@@ -19,14 +19,44 @@ def keep(stack, connection):
     return stack.enter_context(contextlib.closing(connection))
 
 
-def flood(stack, port):
+def count_tcp(gateway):
+    directory, cnt = f"/proc/{gateway.process.pid}/fd", 0
+    for name in os.listdir(directory):
+        with contextlib.suppress(FileNotFoundError):
+            if os.readlink(f"{directory}/{name}").startswith("socket:"):
+                cnt += os.getxattr(f"{directory}/{name}", "system.sockprotoname") == b"TCP\0"
+    return cnt
+
+
+def connect_idle(stack, gateway):
+    return keep(stack, socket.create_connection(("127.0.0.1", gateway.port), 10))
+
+
+def flood(stack, gateway):
     """Opens more connections than the gateway has room for. Each closes the oldest."""
-    idle = []
+    idle, most = [], count_tcp(gateway) + STRANGERS
     for i in range(2 * STRANGERS):
-        idle.append(keep(stack, socket.create_connection(("127.0.0.1", port), 10)))
+        idle.append(connect_idle(stack, gateway))
         if i >= STRANGERS:
             assert_eq(b"", idle[i - STRANGERS].recv(1))
+            wait_until(lambda: count_tcp(gateway) <= most)
     assert_eq([], select.select(idle[STRANGERS:], [], [], 0)[0])
+    return idle[STRANGERS:]
+
+
+def burst(stack, gateway, older):
+    """Makes the gateway accept many connections before it can close any of the older ones."""
+    pid, cpu = gateway.process.pid, min(os.sched_getaffinity(0))
+    os.kill(pid, signal.SIGSTOP)
+    for tid in map(int, os.listdir(f"/proc/{pid}/task")):
+        os.sched_setaffinity(tid, {cpu})
+        if tid != pid:
+            os.setpriority(os.PRIO_PROCESS, tid, 10)
+            os.sched_setscheduler(tid, os.SCHED_BATCH, os.sched_param(0))
+    newer = [connect_idle(stack, gateway) for _ in older]
+    os.kill(pid, signal.SIGCONT)
+    assert_eq([b""] * len(older), [c.recv(1) for c in older])
+    assert_eq([], select.select(newer, [], [], 0)[0])
 
 
 def check_http():
@@ -34,7 +64,7 @@ def check_http():
         bob = [keep(stack, web.another(str(BOB))) for _ in range(4)]
         assert_eq([200] * 3, [c.get("topics").status for c in bob[:3]])
         refused(503, bob[3].get("topics"), "the limit for one user is 3")
-        flood(stack, web.port)
+        flood(stack, web)
         anna = [keep(stack, web.another(str(ANNA))) for _ in range(3)]
         assert_eq([200] * 6, [c.get("topics").status for c in anna + bob[:3]])
         bob[0].close()
@@ -55,20 +85,15 @@ def check_kafka():
     with (Kafka("--tokens", TOKENS, "--max-connections", "3") as kafka,
           contextlib.ExitStack() as stack):
         assert_eq([True] * 3 + [False], [log_in(stack, kafka.port, BOB) for _ in range(4)])
-        flood(stack, kafka.port)
+        burst(stack, kafka, flood(stack, kafka))
         assert_eq([True] * 3, [log_in(stack, kafka.port, ANNA) for _ in range(3)])
     assert "has too many connections" in text_of(LOG)
 
 
 def holds_only(web, idle):
     """Returns whether the gateway has accepted these connections, and closed the ended ones."""
-    directory, cnt = f"/proc/{web.process.pid}/fd", 0
-    for name in os.listdir(directory):
-        with contextlib.suppress(FileNotFoundError):
-            if os.readlink(f"{directory}/{name}").startswith("socket:"):
-                cnt += os.getxattr(f"{directory}/{name}", "system.sockprotoname") == b"TCP\0"
     # The other two are the listener and Bob's connection.
-    return cnt == 2 + len(idle) - len(select.select(idle, [], [], 0)[0])
+    return count_tcp(web) == 2 + len(idle) - len(select.select(idle, [], [], 0)[0])
 
 
 def check_gateway_descriptors():
@@ -82,7 +107,7 @@ def check_gateway_descriptors():
         assert b"the user has too many open files" in answer.body, answer.body
         idle = []
         for _ in range(16):
-            idle.append(keep(stack, socket.create_connection(("127.0.0.1", web.port), 10)))
+            idle.append(connect_idle(stack, web))
             # The next connection then gets the descriptor of the one that was closed.
             wait_until(lambda: holds_only(web, idle))
         assert_eq(b"", idle[0].recv(1))
