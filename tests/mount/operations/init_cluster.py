@@ -3,6 +3,7 @@
 # that grows, and that survives a rolling restart. No broker's directory has an authority's key.
 import ctypes
 import pwd
+import shutil
 import stat
 from pathlib import Path
 
@@ -10,18 +11,22 @@ from transcript import *
 
 PAGE = "docs/operations/cluster.md"
 CLONE_NEWNS = 0x20000
+MACHINES = CASE_DIR + "/machines"
 brokers: dict[int, subprocess.Popen] = {}
 
 
 def become_nobody(home: str) -> None:
-    """Gives the user a /dev/fuse of its own, which it may open."""
+    """Gives the user a disk and a /dev/fuse of its own."""
     user = pwd.getpwnam("nobody")
     assert_eq(0, ctypes.CDLL(None).unshare(CLONE_NEWNS))
     os.mknod(CASE_DIR + "/fuse", stat.S_IFCHR, os.makedev(10, 229))
     os.chmod(CASE_DIR + "/fuse", 0o666)
     run("mount", "--make-rprivate", "/", cwd="/")
     run("mount", "--bind", CASE_DIR + "/fuse", "/dev/fuse", cwd="/")
-    for path in CASE_DIR, home:
+    # `health` would warn about a disk that other programs have filled.
+    os.mkdir(MACHINES)
+    run("mount", "-t", "tmpfs", "machines", MACHINES, cwd="/")
+    for path in CASE_DIR, MACHINES, home:
         os.chown(path, user.pw_uid, user.pw_gid)
     os.setgroups([])
     os.setgid(user.pw_gid)
@@ -31,10 +36,10 @@ def become_nobody(home: str) -> None:
 def start(*numbers: int) -> None:
     """Each broker's directory is moved away from admin, as to another machine."""
     for number in numbers:
-        machine = Path(CASE_DIR, f"machine {number}")
+        machine = Path(MACHINES, f"machine {number}")
         if not machine.exists():
             machine.mkdir()
-            os.rename(f"{home}/{number}", machine / str(number))
+            shutil.move(f"{home}/{number}", machine / str(number))
             check_secrets(machine / str(number))
         with open(f"{LOG}.{number}", "ab") as log:
             brokers[number] = subprocess.Popen([TOPICFS, "broker", "--dir", str(number)],
@@ -58,7 +63,10 @@ def check_secrets(directory: Path) -> None:
 
 def await_cluster() -> None:
     command = ". admin/env; topicfs health && topicfs file cat cluster/brokers | grep -c kafka=1\n"
-    wait_until(lambda: shell.run(command) == (0, f"{len(brokers)}\n"), 40, "the cluster is healthy")
+    end = time.monotonic() + 40
+    while (said := shell.run(command)) != (0, f"{len(brokers)}\n"):
+        assert time.monotonic() < end, f"the {len(brokers)} brokers are not healthy: {said}"
+        pause()
 
 
 def follow_page() -> None:
@@ -110,7 +118,7 @@ os.environ.pop("HTTPS_PROXY", None)
 become_nobody(home)
 with contextlib.closing(Shell(home)) as shell:
     follow_page()
-    assert "orders" in os.listdir(CASE_DIR + "/machine 4/4/mnt/topics")
+    assert "orders" in os.listdir(MACHINES + "/machine 4/4/mnt/topics")
     check_strangers()
     check_rolling_restart()
 for node in list(brokers):
