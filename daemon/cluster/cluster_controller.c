@@ -448,6 +448,9 @@ void lead_step(struct cluster *c)
 	if (leads && !c->leads) {
 		c->leads_since_ms = c->mono_ms;
 		c->everywhere = 0;
+		/* Since an earlier term, the brokers may have registered again. */
+		for (unsigned i = 0; i < c->peer_cnt; i++)
+			c->peers[i].session = (struct wire_session){ 0 };
 		c->elections++;
 		LOG_AT(LOG_INFO, "cluster", 0, "this broker is the controller, term %llu",
 		       (unsigned long long)raft_term(quorum_raft(c->host->meta)));

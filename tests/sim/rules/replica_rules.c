@@ -675,7 +675,37 @@ static void the_watermarks_have_one_writer(struct program *p)
 	MUST(p, !disk_unlink(d, "watermarks"));
 }
 
+/* Returns c->cnt if no broker but `old` is the controller. */
+static unsigned controller_after(struct simcluster *c, unsigned old)
+{
+	unsigned i = 0;
+
+	while (i < c->cnt && (i == old || !simcluster_is_controller(&c->fleet.v[i])))
+		i++;
+	return i;
+}
+
+/* Each isolated broker registers again, unseen by the brokers that were the controller before. */
+static void a_returning_controller_ends_no_live_session(struct program *p)
+{
+	struct simcluster *c = p->c;
+
+	for (unsigned i = 0; i < 8; i++) {
+		unsigned old = controller_after(c, c->cnt);
+
+		MUST(p, old < c->cnt);
+		script_isolate(c, old, true);
+		EVENTUALLY(p, controller_after(c, old) < c->cnt &&
+				      !simcluster_is_live(c, &c->fleet.v[old]));
+		script_isolate(c, old, false);
+		EVENTUALLY(p, simcluster_is_live(c, &c->fleet.v[old]));
+		program_sleep(p, SETTLE_US);
+	}
+	MUST(p, !script_saw(c, "it has restarted"));
+}
+
 static const struct script all[] = {
+	RULE(a_returning_controller_ends_no_live_session, 3),
 	RULE(the_watermarks_have_one_writer, 3),
 	RULE(a_diverged_replica_does_not_mix_both_logs, 3),
 	RULE(a_follower_serves_reads_without_its_new_leader, 5),
