@@ -26,6 +26,7 @@
 #include "programs/client/text.h"
 
 #include "lib/protocol/files.h"
+#include "lib/protocol/roaming.h"
 #include "lib/record/json.h"
 
 #include <errno.h>
@@ -63,6 +64,8 @@ struct worker {
 	struct work *work;
 	pthread_t thread;
 	struct mount_file *stream, *ack;
+	struct roaming_id
+		stream_id;	 /* of the previous stream, whose member the next one replaces */
 	uint64_t topic_instance; /* in a group, from before the stream was opened */
 	bool must_rejoin;	 /* the stream is closed, but not because of `refusal` */
 	struct buf lines, arena, text;
@@ -390,7 +393,7 @@ static bool open_files(struct worker *w)
 	/* A local worker cannot move to another broker, so its partitions should not wait for it.
 	 */
 	w->stream = m->bridge || w->work->is_queue
-			    ? mount_stream_open(m, path, NULL, &w->refusal)
+			    ? mount_stream_open(m, path, &w->stream_id, &w->refusal)
 			    : mount_file_open(m, O_RDONLY | O_NONBLOCK, &w->refusal, "%s", path);
 	return w->stream;
 }

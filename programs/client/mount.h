@@ -173,8 +173,8 @@ bool mount_file_has_ended(const struct mount_file *f);
  */
 
 /* Opens a group's stream of lines or JSON, without blocking reads. It is used like any file. `last`
- * may be NULL. Otherwise it starts as zeros, and is borrowed until the close. The next stream that
- * is opened with it replaces this one's member, even if the close has not reached a broker. */
+ * starts as zeros, and is borrowed until the close. The next stream that is opened with it replaces
+ * this one's member, even if the close has not reached a broker. */
 struct mount_file *mount_stream_open(const struct mount *m, const char *path,
 				     struct roaming_id *last, struct refusal *r);
 /* False if the broker is too old. The stream then ends with its connection. */

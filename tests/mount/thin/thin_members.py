@@ -81,6 +81,26 @@ def check_hangup(command, *topics):
         process_record()
 
 
+def check_replaced_worker():
+    """A job fails while no gateway runs, so `work` cannot close its stream. The job runs again."""
+    create_group("w")
+    runs = HERE / "runs"
+    runs.touch()
+    with (opened(HERE / "gate", os.O_CREAT) as gate,
+          started(TOPICFS, "work", *options, "w", "in", "--",
+                  "sh", "-c", "cat >> runs; flock gate test -e repaired")):
+        fcntl.flock(gate, fcntl.LOCK_EX)
+        wait_until(runs.read_text, 30)
+        gateway.stop()
+        fcntl.flock(gate, fcntl.LOCK_UN)
+        wait_until(lambda: b"exit status 1" in (HERE / "errors").read_bytes(), 30)
+        wait_until(lambda: b"retrying" in (HERE / "errors").read_bytes(), 30)
+        (HERE / "repaired").touch()
+        gateway.start()
+        wait_until(lambda: runs.read_text().count("one") == 2, 30, "the second run")
+        assert_eq(1, len(members("w")))
+
+
 if os.geteuid():
     skip("only root can inspect the group of another user")
 with Broker(), Gateway() as gateway, Balancer([gateway]) as balancer:
@@ -89,5 +109,6 @@ with Broker(), Gateway() as gateway, Balancer([gateway]) as balancer:
     for name in "in", "out":
         run(TOPICFS, "file", *options, "mkdir", "topics/" + name)
     check_replaced_member()
+    check_replaced_worker()
     check_hangup("work", "in")
     check_hangup("pipe", "in", "out")
