@@ -43,6 +43,7 @@ static void *pool_thread(void *arg)
 {
 	struct pool *p = arg;
 
+	pthread_setname_np(pthread_self(), "topicfs-pool");
 	priority_lower(p->priority);
 	pthread_mutex_lock(&p->lock);
 	for (;;) {
