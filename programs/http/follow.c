@@ -20,7 +20,7 @@
 /* Makes a client reconnect after one second. */
 #define RETRY_LINE "retry: 1000\n"
 
-struct stream *stream_new(struct request *q, const struct follow_query *query)
+struct stream *follow_new(struct request *q, const struct follow_query *query)
 {
 	struct stream *s = calloc(1, sizeof(*s));
 
@@ -423,7 +423,7 @@ static bool start_at_position(struct request *q, const struct follow_query *quer
 bool follow_start(struct request *q, struct answer *a, const struct follow_query *query)
 {
 	const char *id = request_header(q, "Last-Event-ID");
-	struct stream *s = stream_new(q, query);
+	struct stream *s = follow_new(q, query);
 
 	a->type = "text/event-stream";
 	/* The topic may have been replaced before its files were opened. */

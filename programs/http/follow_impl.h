@@ -53,7 +53,7 @@ struct stream {
 /* ---- follow.c ---- */
 
 /* A stream without a position or open feeds. Fails with q->refusal. */
-struct stream *stream_new(struct request *q, const struct follow_query *query);
+struct stream *follow_new(struct request *q, const struct follow_query *query);
 /* Opens feeds at the stream's ID, as for a client that resumes. Fails with q->refusal. */
 bool stream_reopen(struct stream *s);
 

@@ -341,7 +341,7 @@ bool call_value_list(struct request *q, struct answer *a)
 		return refuse_http(
 			&q->refusal, 400,
 			"cursor and max_messages cannot be used with server-sent events");
-	s = stream_new(q, &(struct follow_query){ .to = "", .is_all = true });
+	s = follow_new(q, &(struct follow_query){ .to = "", .is_all = true });
 	a->type = "text/event-stream";
 	if (s && start_events(q, s))
 		a->stream = s;

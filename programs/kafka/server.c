@@ -110,7 +110,7 @@ static void server_free(struct server *s)
 		close(s->conns.kafka->listeners.v[i].fd);
 	pthread_mutex_destroy(&s->conns.lock);
 	pthread_cond_destroy(&s->conns.is_empty);
-	tls_free(s->conns.tls);
+	tls_server_free(s->conns.tls);
 	free(s);
 }
 
@@ -164,7 +164,7 @@ struct server *server_start(struct kafka *k, const struct program_options *o, ch
 	for (unsigned i = 0; i < k->listeners.cnt; i++)
 		has_tls |= k->entrances[i]->has_tls;
 	if (has_tls)
-		s->conns.tls = tls_new(ret_why, why_len);
+		s->conns.tls = tls_server_new(ret_why, why_len);
 	if ((!has_tls || s->conns.tls) && s->conns.workers && start_loops(s))
 		return s;
 	server_free(s);

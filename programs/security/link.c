@@ -33,7 +33,7 @@ struct tls {
 	gnutls_priority_t priorities;
 };
 
-struct tls *tls_new(char *ret_why, size_t why_len)
+struct tls *tls_server_new(char *ret_why, size_t why_len)
 {
 	struct tls *t = calloc(1, sizeof(*t));
 	int r;
@@ -52,11 +52,11 @@ struct tls *tls_new(char *ret_why, size_t why_len)
 		return t;
 	}
 	snprintf(ret_why, why_len, "cannot initialize TLS: %s", gnutls_strerror(r));
-	tls_free(t);
+	tls_server_free(t);
 	return NULL;
 }
 
-void tls_free(struct tls *t)
+void tls_server_free(struct tls *t)
 {
 	if (t && t->credentials)
 		gnutls_certificate_free_credentials(t->credentials);

@@ -12,9 +12,9 @@
 struct tls;
 struct entrance;
 /* Returns NULL on failure, with an error message in ret_why. */
-struct tls *tls_new(char *ret_why, size_t why_len);
+struct tls *tls_server_new(char *ret_why, size_t why_len);
 /* Accepts NULL. */
-void tls_free(struct tls *t);
+void tls_server_free(struct tls *t);
 
 /* For a gnutls_session_t of another library: sets *is_done when the client has finished the
  * handshake. The flag is borrowed until the session ends. */

@@ -32,7 +32,7 @@ static void close_socket(struct channel *c)
 	c->events = 0;
 }
 
-void channel_close(struct server *v, struct channel *c)
+void channel_disconnect(struct server *v, struct channel *c)
 {
 	close_socket(c);
 	v->by_id[c->id % SOURCE_CONN_MAX] = NULL;
@@ -44,7 +44,7 @@ void channel_close(struct server *v, struct channel *c)
 void channel_fail(struct server *v, struct channel *c, const char *why)
 {
 	source_on_closed(v->source, v->now_ms, c->id, why);
-	channel_close(v, c);
+	channel_disconnect(v, c);
 }
 
 static void fail_with(struct server *v, struct channel *c, const char *what, int err)

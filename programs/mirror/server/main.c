@@ -198,7 +198,7 @@ static void perform(struct server *v, const struct source_action *a)
 	else if (c && a->type == SOURCE_GET_SECRET)
 		get_secret(v, c);
 	else if (c)
-		channel_close(v, c);
+		channel_disconnect(v, c);
 }
 
 static int wait_for_events(struct server *v, int64_t timeout_ms)

@@ -60,7 +60,7 @@ void channel_open(struct server *v, const struct source_action *a);
 void channel_send(struct server *v, struct channel *c, struct word data);
 void channel_on_event(struct server *v, struct channel *c);
 void channel_fail(struct server *v, struct channel *c, const char *why);
-void channel_close(struct server *v, struct channel *c);
+void channel_disconnect(struct server *v, struct channel *c);
 void channels_on_resolved(struct server *v);
 /* Does the work that no event announces. Returns whether more may be left. */
 bool channels_step(struct server *v);
