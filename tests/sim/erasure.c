@@ -10,6 +10,7 @@
  *
  *   erasure 1 SEED      prints the history of that seed
  */
+#include "daemon/core/host.h"
 #include "lib/base/word_parse.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/faults/simfaults.h"
@@ -161,6 +162,13 @@ static bool has_recovered(struct program *p)
 	return !model->client_cnt && simcluster_is_writable(p->c);
 }
 
+/* After a remote read has timed out, further ones fail for a second. */
+static bool is_online(const struct simcluster *c, unsigned i)
+{
+	return part_state(host_topic_find(c->fleet.v[i].m.fs->host, TOPIC)->parts[0]) ==
+	       PART_ONLINE;
+}
+
 static void check_file(void *c, const char *path, struct word contents)
 {
 	const struct value *v;
@@ -231,6 +239,7 @@ static void run(struct program *p)
 	MUST(p, !erase(p, 0));
 	UNTIL(p, has_recovered(p) && simerasure_is_complete(c));
 	for (unsigned i = 0; i < c->cnt; i++) {
+		UNTIL(p, is_online(c, i));
 		simerasure_each_file(c, i, check_file, c);
 		check_mount(p, i, i ? &other : &first);
 		check_listing(p, i, word_of_buf(&first));
