@@ -75,8 +75,8 @@ bool cluster_is_reachable(const struct cluster *c, uint32_t node);
 /* Whether this broker has no quorum and hears no majority of the voters. The other brokers may then
  * have a quorum without it. During a failover of the controller, a majority is still heard. */
 bool cluster_is_isolated(const struct host *host);
-/* Whether this broker is isolated, and cannot commit an append to the partition because it does not
- * hear the leader or an in-sync replica. */
+/* Whether this broker is isolated, and the partition may have continued without it. That is so if
+ * it does not hear the leader or an in-sync replica, or if another broker has newer metadata. */
 bool cluster_is_cut_off(const struct host *host, const struct be_partition *p);
 /* Whether that is so for a partition of the group coordinators. */
 bool cluster_lacks_coordinator(struct host *host);

@@ -129,6 +129,7 @@ struct peer {
 	int64_t move_sum_ms;
 	/* cluster_links.c */
 	int64_t met_ms, heard_ms; /* when it connected, and when it last sent a message directly */
+	int64_t readings_ms;	  /* when its last heartbeat arrived */
 	struct buf links;	  /* the links in its last heartbeat */
 	enum wire_link link;	  /* as this broker's last heartbeat reported it */
 	uint32_t via;		  /* the broker that relays messages to it; 0: none */
@@ -185,6 +186,7 @@ struct cluster {
 	bool has_lost_synced; /* those records may have been synced */
 	bool has_lost_cache;  /* this run began without the unsynced writes of an earlier one */
 	uint64_t committed;   /* the metadata commit index that controllers have reported */
+	uint64_t applied_elsewhere; /* the highest metadata index in another broker's heartbeat */
 	/* cluster_feed.c */
 	uint32_t feeder; /* without a vote: the broker that sends the metadata; 0: none */
 	unsigned feeder_turn;
@@ -365,7 +367,7 @@ void rejoin_step(struct cluster *c);
 /* Chooses a route to each broker, and sends the heartbeats that are due. */
 void links_step(struct cluster *c);
 int64_t links_deadline(const struct cluster *c);
-void links_on_heartbeat(const struct cluster *c, struct peer *p, const struct wire_message *m);
+void links_on_heartbeat(struct cluster *c, struct peer *p, const struct wire_message *m);
 /* Forwards a message for another broker. If it is for this one, returns its original sender. */
 struct peer *links_on_relay(struct cluster *c, const struct peer *p, const struct wire_message *m);
 

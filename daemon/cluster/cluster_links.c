@@ -11,7 +11,8 @@
  * protocol between brokers tolerates. It never duplicates one: a sender counts the rejections of an
  * append to learn that none of its attempts is still in flight (part_append_send.c).
  *
- * A heartbeat also has the sender's wall clock, which protects expiry (store/retention.c).
+ * A heartbeat also has the sender's wall clock, which protects expiry (store/retention.c),
+ * and its metadata index, which shows a broker without a quorum that it has missed changes.
  */
 #include "daemon/cluster/cluster_impl.h"
 
@@ -147,14 +148,17 @@ static void share_clocks(const struct cluster *c)
 /* has_changed: also those that are not due. */
 static void send_heartbeats(struct cluster *c, bool has_changed)
 {
+	/* The uncorrected clock. Otherwise one wrong clock could come back as a second vote. */
+	const struct wire_readings own = { .wall_ms = MAX(clock_read_ms(CLOCK_REALTIME), 0),
+					   .applied =
+						   metadata_applied_index(host_metadata(c->host)) };
 	struct buf links;
 
 	buf_init(&links);
 	for (unsigned i = 0; i < c->peer_cnt; i++)
 		if (c->peers[i].link != WIRE_LINK_NONE)
 			wire_put_link(&links, c->peers[i].node, c->peers[i].link);
-	/* The uncorrected clock. Otherwise one wrong clock could come back as a second vote. */
-	wire_put_clock(&links, MAX(clock_read_ms(CLOCK_REALTIME), 0));
+	wire_put_readings(&links, &own);
 	for (unsigned i = 0; i < c->peer_cnt && !buf_err(&links); i++) {
 		struct peer *p = &c->peers[i];
 
@@ -204,14 +208,17 @@ int64_t links_deadline(const struct cluster *c)
 	return is_mount(c) ? INT64_MAX : c->heartbeat_ms + heartbeat_ms(c);
 }
 
-void links_on_heartbeat(const struct cluster *c, struct peer *p, const struct wire_message *m)
+void links_on_heartbeat(struct cluster *c, struct peer *p, const struct wire_message *m)
 {
-	int64_t clock_ms;
+	struct wire_readings readings;
 
-	if (wire_find_clock(m->data, m->len, &clock_ms)) {
+	if (wire_find_readings(m->data, m->len, &readings)) {
 		bool is_first = !p->has_clock;
 
-		take_clock(c, p, clock_ms - host_mono_us() / 1000);
+		if (!net_is_mount(p->node))
+			c->applied_elsewhere = MAX(c->applied_elsewhere, readings.applied);
+		p->readings_ms = c->mono_ms;
+		take_clock(c, p, readings.wall_ms - host_mono_us() / 1000);
 		if (is_first && c->host && c->host->meta)
 			share_clocks(c);
 	}

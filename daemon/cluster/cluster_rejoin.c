@@ -98,6 +98,19 @@ bool cluster_is_isolated(const struct host *host)
 	       !cluster_holds_for_majority(host->cluster, is_heard);
 }
 
+/* Whether the node is known not to have led a partition on metadata that this broker lacks. */
+static bool is_in_step(const struct cluster *c, uint32_t node)
+{
+	const struct peer *p = cluster_peer(c, node);
+
+	if (!is_heard(c, node))
+		return false;
+	if (!p || is_mount(c))
+		return true;
+	return c->mono_ms - p->readings_ms < c->o->config.session_timeout_ms &&
+	       c->applied_elsewhere <= metadata_applied_index(host_metadata(c->host));
+}
+
 bool cluster_is_cut_off(const struct host *host, const struct be_partition *p)
 {
 	const struct metadata_partition *mp;
@@ -110,7 +123,7 @@ bool cluster_is_cut_off(const struct host *host, const struct be_partition *p)
 		return false;
 	mp = &t->partitions[p->number];
 	for (unsigned i = 0; i < mp->replica_cnt; i++)
-		if (mp->in_sync >> i & 1 && !is_heard(host->cluster, mp->replicas[i]))
+		if (mp->in_sync >> i & 1 && !is_in_step(host->cluster, mp->replicas[i]))
 			return true;
 	return !mp->leader;
 }

@@ -567,13 +567,14 @@ enum wire_link wire_find_link(const void *data, size_t len, uint32_t node)
 }
 
 /* A link to node 0 ends the list. */
-void wire_put_clock(struct buf *b, int64_t wall_ms)
+void wire_put_readings(struct buf *b, const struct wire_readings *r)
 {
 	wire_put_link(b, 0, WIRE_LINK_NONE);
-	buf_put_le64(b, (uint64_t)wall_ms);
+	buf_put_le64(b, (uint64_t)r->wall_ms);
+	buf_put_le64(b, r->applied);
 }
 
-bool wire_find_clock(const void *data, size_t len, int64_t *ret_ms)
+bool wire_find_readings(const void *data, size_t len, struct wire_readings *ret)
 {
 	struct cursor c;
 	uint32_t node;
@@ -587,7 +588,7 @@ bool wire_find_clock(const void *data, size_t len, int64_t *ret_ms)
 	ms = cur_get_le64(&c);
 	if (c.err || ms > INT64_MAX / 4)
 		return false;
-	*ret_ms = (int64_t)ms;
+	*ret = (struct wire_readings){ .wall_ms = (int64_t)ms, .applied = cur_get_le64(&c) };
 	return true;
 }
 

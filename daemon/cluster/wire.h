@@ -76,6 +76,12 @@ struct wire_session {
 	bool is_leaving;  /* it is shutting down, so its session can end now */
 };
 
+/* What a heartbeat reports about its sender. */
+struct wire_readings {
+	int64_t wall_ms;
+	uint64_t applied; /* the last metadata index that it has applied; 0 if it sent none */
+};
+
 struct wire_everywhere {
 	uint64_t term, applied;
 };
@@ -177,9 +183,9 @@ void wire_put_peer(struct buf *b, uint32_t node);
 void wire_put_link(struct buf *b, uint32_t node, enum wire_link link);
 /* Looks up a node in the data of WIRE_LINKS. */
 enum wire_link wire_find_link(const void *data, size_t len, uint32_t node);
-/* Appends the clock after the last link. */
-void wire_put_clock(struct buf *b, int64_t wall_ms);
-bool wire_find_clock(const void *data, size_t len, int64_t *ret_ms);
+/* This follows the last link. */
+void wire_put_readings(struct buf *b, const struct wire_readings *r);
+bool wire_find_readings(const void *data, size_t len, struct wire_readings *ret);
 /* The message follows. */
 void wire_put_relay(struct buf *b, const struct wire_relay *r);
 /* The data follows. */

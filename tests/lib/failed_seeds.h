@@ -19,6 +19,7 @@ static const struct failed_seed {
 	{ "cluster", 531608272 },
 	{ "cluster", 671374900 },
 	{ "cluster", 863669951 },
+	{ "conditional", 20270187 },
 	{ "conditional", 104124028 },
 	{ "conditional", 531608304 },
 	{ "conditional", 863669607 },

@@ -675,6 +675,25 @@ static void the_watermarks_have_one_writer(struct program *p)
 	MUST(p, !disk_unlink(d, "watermarks"));
 }
 
+/* The old leader hears its only follower again, which has led the partition in the meantime. */
+static void a_minority_reports_no_outdated_end(struct program *p)
+{
+	struct simcluster *c = p->c;
+	struct buf text = {};
+
+	use_two_replicas(p);
+	append(p, 0, "0", "a\n");
+	script_isolate(c, 1, true);
+	EVENTUALLY(p, script_leader(c, "t", 0) == 2);
+	append(p, 2, "0", "b\n");
+	script_isolate(c, 2, true);
+	EVENTUALLY(p, !parts_have_quorum(c->fleet.v[2].m.fs->host->parts));
+	script_cut(c, 1, 2, false);
+	script_cut(c, 2, 1, false);
+	WHILE_MS(p, 3000, script_cat(p, 1, NODE_TOPICS, "t/0", &text) == -EHOSTUNREACH);
+	buf_fini(&text);
+}
+
 /* Returns c->cnt if no broker but `old` is the controller. */
 static unsigned controller_after(struct simcluster *c, unsigned old)
 {
@@ -705,6 +724,7 @@ static void a_returning_controller_ends_no_live_session(struct program *p)
 }
 
 static const struct script all[] = {
+	RULE(a_minority_reports_no_outdated_end, 5),
 	RULE(a_returning_controller_ends_no_live_session, 3),
 	RULE(the_watermarks_have_one_writer, 3),
 	RULE(a_diverged_replica_does_not_mix_both_logs, 3),
