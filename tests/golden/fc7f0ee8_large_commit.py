@@ -2,9 +2,11 @@
 # A transaction with 70 MB of offsets has made the coordinators of release 0.2.0 abort, and has left
 # a batch in their logs that fits in no message. This version finishes that commit, and then serves
 # as much in one request.
+import contextlib
+
 from clients import Kafka
 from kafka_group_client import GroupClient
-from kafka_wire import Transactional, settled
+from kafka_wire import ConnectionClosed, Transactional, settled
 from lib import faults, releases
 from lib.faults import PARTITIONS, leader_of
 from t import allow_log, assert_eq, wait_until
@@ -14,8 +16,15 @@ OFFSETS = "__consumer_offsets"
 
 def wait_for_offsets(gateway: Kafka, mark: str) -> None:
     wanted = (0, PARTITIONS // 2, PARTITIONS - 1)
-    wait_until(lambda: GroupClient(gateway.port).fetch("g", "t", wanted, is_stable=True) ==
-               [(p, 0, -1, mark * 4096) for p in wanted], 120, f"the offsets have the mark {mark}")
+
+    def fetch():
+        """A broker whose peers stall closes the connection, and a Kafka client then asks again."""
+        with contextlib.suppress(ConnectionClosed):
+            return GroupClient(gateway.port).fetch("g", "t", wanted, is_stable=True)
+        return None
+
+    wait_until(lambda: fetch() == [(p, 0, -1, mark * 4096) for p in wanted], 120,
+               f"the offsets have the mark {mark}")
 
 
 def has_settled() -> bool:

@@ -83,6 +83,10 @@ def fetched(response: bytes, version: int = 4) -> list[DefaultRecordBatch]:
     return batches
 
 
+class ConnectionClosed(AssertionError):
+    pass
+
+
 class Connection:
     client_id = b"c"
 
@@ -110,7 +114,7 @@ class Connection:
     def receive(self) -> bytes:
         response = answer_of(self.responses)
         if response is None:
-            fail("the gateway closed the connection")
+            raise ConnectionClosed("the gateway closed the connection")
         return bytes(response)
 
     def ask(self, key: int, version: int, body: bytes) -> bytes:
