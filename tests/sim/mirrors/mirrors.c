@@ -600,7 +600,9 @@ static void run_seed(uint64_t seed)
 
 int main(int argc, char **argv)
 {
-	bool is_batch = (argc < 2 ? SEEDS : (size_t)atoi(argv[1])) >= ARRAY_CNT(stories);
+	/* A timed run can end before every story has had a seed. */
+	bool is_batch = !getenv("TOPICFS_LONG") &&
+			(argc < 2 ? SEEDS : (size_t)atoi(argv[1])) >= ARRAY_CNT(stories);
 	int r;
 
 	prints = argc > 1 && atoi(argv[1]) == 1;
