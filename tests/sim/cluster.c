@@ -285,7 +285,7 @@ static bool is_covered(void)
 	return true;
 }
 
-/* The rarest events occur in one of some 300 seeds, so a timed run of new seeds can miss them by
+/* The rarest events occur in one of some 300 seeds, so a batch of new seeds can miss them by
  * chance. It continues with further batches until it has covered them. */
 static int run_extra_batches(char *program)
 {
@@ -313,7 +313,7 @@ int main(int argc, char **argv)
 	if (totals == MAP_FAILED)
 		return 1;
 	r = seeds_main(argc, argv, SEEDS, run_seed);
-	if (!r && is_batch && argc < 2 && getenv("TOPICFS_LONG"))
+	if (!r && is_batch && argc < 2)
 		r = run_extra_batches(argv[0]);
 	for (unsigned i = 0; i < ARRAY_CNT(wanted); i++)
 		printf("# %llu %s\n", (unsigned long long)totals[i], wanted[i].what);
