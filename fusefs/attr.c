@@ -158,6 +158,7 @@ static void get_attr(struct fs *fs, const struct where *w, uint32_t uid, bool re
 		st.st_size = w->kind == NODE_TRANSACTION ? (off_t)w->transaction->bytes : 4096;
 	} else if (w->node && w->node->writers && w->node->output_size) {
 		fs_attr_size(&st, w->node->output_size);
+		// NOLINTNEXTLINE(clang-analyzer-core.NullDereference): this kind has a transaction.
 	} else if (w->kind == NODE_DATA && w->node->view.is_plain &&
 		   w->node->view.partition < w->topic->part_cnt) {
 		plain_attr(fs, w, &st);

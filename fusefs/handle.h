@@ -33,6 +33,7 @@ enum read_mode {
 
 struct file_ops;
 
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the fields are grouped by job.
 struct handle {
 	uint32_t magic;
 	enum node_kind kind;

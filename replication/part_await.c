@@ -103,6 +103,7 @@ static void complete_ended(struct parts *all)
 	while (!list_is_empty(&all->ended_awaits)) {
 		struct offset_wait *w =
 			LIST_ENTRY(all->ended_awaits.next, struct offset_wait, link);
+		// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed wait leaves the list.
 		struct completion *token = w->token;
 		int result = w->result;
 

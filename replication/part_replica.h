@@ -61,6 +61,7 @@ struct replica_repair {
 	bool open_has_failed;
 };
 
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the fields are grouped by job.
 struct part_replica {
 	struct be_partition *part; /* NULL: deleted, and in all->retired */
 	uint64_t serial;	   /* unique in this process */

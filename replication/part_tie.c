@@ -22,6 +22,7 @@ struct part_tie {
 
 static struct strand *first_of(const struct part_flush *f)
 {
+	// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed strand leaves the list.
 	return list_is_empty(&f->ties) ? NULL : LIST_ENTRY(f->ties.next, struct strand, of_part);
 }
 

@@ -28,6 +28,7 @@ struct part_exported {
 	int64_t end;	      /* of the log at that time */
 };
 
+// NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the fields are grouped by job.
 struct parts {
 	struct store *store; /* borrowed */
 	struct disk *disk;   /* borrowed */

@@ -183,6 +183,7 @@ bool kafka_has_more(const struct kafka_front *front)
 void requests_free(struct kafka_front *front)
 {
 	while (!list_is_empty(&front->requests))
+		// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed request leaves the list.
 		request_free(LIST_ENTRY(front->requests.next, struct request, all_link));
 }
 

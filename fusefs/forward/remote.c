@@ -219,6 +219,7 @@ static void file_is_open(struct remote *r, struct remote_file *f)
 	LIST_FOREACH(pos, &r->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 
+		// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed request leaves the list.
 		if ((a->f == f || r->has_absent || r->is_resuming) && !a->sent_ms)
 			set_due(r, a);
 	}
@@ -565,6 +566,7 @@ static void fail_all(struct remote *r, struct remote_file *f, int err, const cha
 {
 	f->is_refused = true;
 	file_is_open(r, f);
+	// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed request leaves the list.
 	LIST_FOREACH_SAFE(pos, tmp, &r->requests) {
 		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
 

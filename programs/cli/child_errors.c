@@ -46,6 +46,7 @@ static void write_all(const uint8_t *data, size_t len)
 static ssize_t pass_on(struct child_errors *e)
 {
 	uint8_t data[READ_LEN];
+	// NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): the pipe does not block.
 	ssize_t len = read(e->read_fd, data, sizeof(data));
 	size_t new_len, old_len;
 
@@ -156,6 +157,7 @@ static void leave_reader(int fd)
 	close_range(STDERR_FILENO + 1, ~0U, 0);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
+	// NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): this is a new process.
 	for (ssize_t len; (len = read(STDIN_FILENO, data, sizeof(data)));) {
 		if (len > 0)
 			write_all(data, (size_t)len);

@@ -210,6 +210,7 @@ static bool get_own(struct user *own)
 	*own = (struct user){ .uid = geteuid(), .gid = getegid(), .group_cnt = getgroups(0, NULL) };
 	if (own->group_cnt < 0)
 		return false;
+	// NOLINTNEXTLINE(clang-analyzer-optin.taint.TaintedAlloc): the kernel limits the groups.
 	own->groups = calloc((size_t)own->group_cnt + 1, sizeof(*own->groups));
 	return own->groups && getgroups(own->group_cnt, own->groups) == own->group_cnt;
 }

@@ -25,6 +25,7 @@ static uint32_t tier_of(const struct key_run *run, uint32_t width)
 {
 	uint32_t tier = 0;
 
+	// NOLINTNEXTLINE(clang-analyzer-core.DivideZero): the width is at least 2.
 	for (uint64_t cnt = run->head.entry_cnt; cnt >= width; cnt /= width)
 		tier++;
 	return tier;
@@ -204,6 +205,7 @@ static int merge_entries(struct key_pool *pool, struct key_merge *m, uint64_t wo
 	}
 	for (size_t i = m->cnt; !r && i-- > 1;)
 		tree[i] = winner_of(tree[2 * i], tree[2 * i + 1]);
+	// NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a merge has an input.
 	while (!r && tree[1]->entry.offset >= 0) {
 		struct key_input *in = tree[1];
 

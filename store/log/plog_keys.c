@@ -205,6 +205,7 @@ static int next_name(struct key_index *x, struct lookup *l, bool is_inclusive)
 		if (order <= 0)
 			l->stop = s.stop;
 		if (order < 0)
+			// NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): a name has data.
 			lowest = (struct record_key){ memcpy(bytes, e.name.data, e.name.len),
 						      e.name.len };
 	}

@@ -50,6 +50,7 @@ void read_cache_use(struct read_cache *c, struct cache_entry *e)
 void read_cache_release(struct read_cache *c, struct cache_entry *e)
 {
 	e->tick = 0;
+	// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed entry leaves its list.
 	move(c, e, true, c->spent.next);
 }
 

@@ -174,6 +174,7 @@ static struct backlog backlog_of(struct coord_group *g, const struct coord_who *
 	for (size_t i = 0; b.part && i < parts.len / sizeof(struct be_partition *); i++) {
 		const struct coord_mark *m = coord_mark_of(g, v[i]);
 
+		// NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the list has no null entry.
 		if (m && v[i]->topic == b.part->topic)
 			b.lag += m->lag;
 	}

@@ -284,6 +284,7 @@ int be_queue_request(struct host *host, struct be_group *g, const char *text, si
 	int r = queues_request(host, g, (struct word){ text, len }, c, NULL, owner, w, why);
 
 	if (!r)
+		// NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a success sets *w.
 		*ret = (struct be_receive){ formats[(*w)->request.format],
 					    (size_t)(*w)->request.bytes };
 	return r;

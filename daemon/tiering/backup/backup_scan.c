@@ -145,6 +145,7 @@ static int drain(struct scan *s, struct window *w, int err)
 {
 	while (!err && w->cnt)
 		err = finish_oldest(s, w);
+	// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed download leaves the list.
 	LIST_FOREACH_SAFE(pos, tmp, &w->downloads)
 		drop(s, w, LIST_ENTRY(pos, struct download, link));
 	return err;

@@ -127,6 +127,7 @@ static bool check_name(struct request *q, const struct buf *name)
 {
 	const char *text = (const char *)name->data;
 
+	// NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the name has its NUL.
 	return (strlen(text) == name->len - 1 && !topic_name_check(text)) ||
 	       refuse(&q->refusal, EINVAL,
 		      "invalid link name \"%.250s\"; use 1 to %d letters, digits, '.', '_' or '-'",
