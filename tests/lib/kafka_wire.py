@@ -11,7 +11,7 @@ from collections.abc import Callable
 from clients import answer_of, short
 from kafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
 from kafka.record.memory_records import MemoryRecords
-from t import assert_eq, fail, wait_until
+from t import assert_eq, wait_until
 
 NOT_AVAILABLE, TIMED_OUT, NOT_LEADER, OUT_OF_ORDER, INVALID_STATE = 15, 7, 6, 45, 48
 CONCURRENT = 51
