@@ -81,6 +81,8 @@ int fs_init(struct fs *fs, const struct backend *be)
 
 void fs_fini(struct fs *fs)
 {
+	/* Freeing a file would drop its forwarded requests without a reply. */
+	remote_end(fs);
 	LIST_FOREACH_SAFE(pos, tmp, &fs->handles) {
 		struct handle *h = LIST_ENTRY(pos, struct handle, link);
 
