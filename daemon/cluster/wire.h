@@ -76,7 +76,7 @@ struct wire_session {
 	bool is_leaving;  /* it is shutting down, so its session can end now */
 };
 
-/* What a heartbeat reports about its sender. */
+/* The sender's clock and metadata index in a heartbeat. */
 struct wire_readings {
 	int64_t wall_ms;
 	uint64_t applied; /* the last metadata index that it has applied; 0 if it sent none */
