@@ -17,6 +17,11 @@ LISTS = {"mount": "tests/mount/cases", "golden": "tests/golden/cases",
          "mount-long": "tests/mount/cases_long"}
 # The folders of tests/mount whose cases test how records are written to disk and read from it.
 STORAGE_FOLDERS = ("storage", "topics", "restart", "tier", "exactly_once")
+# These run in part with sanitizers, and again without, which is several times as fast. The second
+# run is complete unless --short is given. See tests/lib/part.h and failed_seeds.h.
+WHOLE = {"sim": ("mixed/mixed", "cluster", "conditional", "growth", "keys", "mirrors/mirrors",
+                 "model_plog", "model_groups", "model_replica", "tier/lost_objects"),
+         "fault": ("sweep_store", "sweep_clean", "sweep_copy")}
 BUILD_RULES = ("Makefile", "packaging/mk/", "tests/lib/suite")
 CASE_RUNNER = ("tests/lib/run", "tests/lib/waits.py", "tests/lib/lib.sh", "tests/lib/sys")
 QUOTED_PATH = re.compile(r"""["'/]((?:docs|examples|packaging)(?=["'/])[\w./-]*"""

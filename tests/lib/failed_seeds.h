@@ -1,4 +1,4 @@
-/* Seeds that have made a simulation fail. List its program in WHOLE of tests/lib/suite too. */
+/* Seeds that have made a simulation fail. Add its program to WHOLE in tests/lib/affected.py. */
 #ifndef TOPICFS_TESTS_LIB_FAILED_SEEDS_H
 #define TOPICFS_TESTS_LIB_FAILED_SEEDS_H
 

@@ -1,8 +1,8 @@
 /*
  * Splits long tests into parts, because sanitizers make a test several times slower. The tests that
- * tests/lib/suite lists in WHOLE run in full without sanitizers. With sanitizers they run only the
- * first part, unless TOPICFS_LONG is set. `make test` sets TOPICFS_SHORT, which makes that part
- * smaller, and runs a different part without sanitizers. SWEEP_PART=n selects another part.
+ * tests/lib/affected.py lists in WHOLE run in full without sanitizers. With sanitizers they run
+ * only the first part, unless TOPICFS_LONG is set. `make test` sets TOPICFS_SHORT, which makes that
+ * part smaller, and runs a different part without sanitizers. SWEEP_PART=n selects another part.
  */
 #ifndef TOPICFS_TESTS_LIB_PART_H
 #define TOPICFS_TESTS_LIB_PART_H
