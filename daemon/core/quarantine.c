@@ -179,10 +179,12 @@ void quarantine_explain(const char *kind, const char *name, char *ret, size_t le
 int quarantine_lift(const char *path)
 {
 	FILE *f = fopen(the.file, "we");
-	int r = f ? 0 : -errno;
+	int r = 0;
 
+	if (!f)
+		return -errno;
 	for (const struct line *l = the.lines; !r && path && l < the.lines + the.line_cnt; l++)
 		if (strcmp(l->path, path) != 0 && fprintf(f, "%lld %s\n", l->time_s, l->path) < 0)
 			r = -errno;
-	return f && fclose(f) ? r ?: -errno : r;
+	return fclose(f) ? r ?: -errno : r;
 }

@@ -25,10 +25,9 @@ static void touch(struct key_scratch *s, struct key_cached *c)
 static struct key_cached *take_entry(struct key_pool *pool)
 {
 	struct key_scratch *s = pool->scratch;
-	struct key_cached *c =
-		s->block_cnt ? LIST_ENTRY(s->lru.next, struct key_cached, link) : NULL;
+	struct key_cached *c = LIST_ENTRY(s->lru.next, struct key_cached, link);
 
-	if (c && !c->number)
+	if (s->block_cnt && !c->number)
 		return c;
 	if (s->block_cnt >= MAX(pool->bytes_max / 8 / KEY_BLOCK_LEN, (uint64_t)CACHED_BLOCKS_MIN)) {
 		hash_table_remove(&s->blocks, &c->by_place);

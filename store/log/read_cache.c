@@ -118,8 +118,19 @@ void read_cache_forget(struct read_cache *c, struct cache_key key)
 		invalidate(c, e);
 }
 
-/* Marks the pieces before pos as spent, and returns the entry that the new piece should replace. */
-static struct cache_entry *choose_victim(struct read_cache *c, struct cache_key key, uint64_t pos)
+static struct cache_entry *entry_new(struct read_cache *c)
+{
+	struct cache_entry *e = calloc(1, c->entry_size);
+
+	if (!e)
+		return NULL;
+	list_init(&e->link);
+	c->cnt++;
+	return e;
+}
+
+/* Marks the pieces before pos as spent. Returns an old or a new entry for the next one, or NULL. */
+static struct cache_entry *choose_entry(struct read_cache *c, struct cache_key key, uint64_t pos)
 {
 	struct cache_entry *oldest = NULL;
 	unsigned cnt = 0;
@@ -136,7 +147,7 @@ static struct cache_entry *choose_victim(struct read_cache *c, struct cache_key 
 		return oldest;
 	if (c->spent_cnt && (c->spent_cnt >= FEW_CNT || !entry_at(c->spent.next)->tick))
 		return entry_at(c->spent.next);
-	return NULL;
+	return entry_new(c);
 }
 
 struct cache_entry *read_cache_take(struct read_cache *c, struct cache_key key, uint64_t pos)
@@ -146,14 +157,9 @@ struct cache_entry *read_cache_take(struct read_cache *c, struct cache_key key, 
 	while (c->bytes > c->max_bytes || c->spent_bytes > READ_CACHE_BYTES_MIN ||
 	       c->spent_cnt > FEW_CNT)
 		free_oldest(c);
-	e = choose_victim(c, key, pos);
-	if (!e) {
-		e = calloc(1, c->entry_size);
-		if (!e)
-			return NULL;
-		list_init(&e->link);
-		c->cnt++;
-	}
+	e = choose_entry(c, key, pos);
+	if (!e)
+		return NULL;
 	invalidate(c, e);
 	e->key = key;
 	e->pos = pos;

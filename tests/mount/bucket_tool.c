@@ -46,11 +46,12 @@ static void read_body(const char *path, struct buf *b)
 {
 	FILE *f = fopen(path, "re");
 	char chunk[65536];
-	size_t len;
 
 	ASSERT(f);
-	while ((len = fread(chunk, 1, sizeof(chunk), f)))
-		buf_put(b, chunk, len);
+	while (!feof(f)) {
+		buf_put(b, chunk, fread(chunk, 1, sizeof(chunk), f));
+		ASSERT(!ferror(f));
+	}
 	fclose(f);
 }
 

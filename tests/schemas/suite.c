@@ -3,6 +3,7 @@
  * The suite's remote documents are passed as references. Groups that need a metaschema are skipped,
  * and of the optional tests only those for regular expressions are run.
  */
+#include "lib/base/assert.h"
 #include "lib/schema/plain.h"
 #include "lib/schema/schema.h"
 
@@ -28,7 +29,7 @@ static char *read_file(const char *path, size_t *ret_len)
 	char *text = NULL;
 	size_t cap = 0;
 
-	assert_non_null(f);
+	ASSERT(f);
 	*ret_len = (size_t)getdelim(&text, &cap, 0, f);
 	fclose(f);
 	return text;

@@ -255,7 +255,7 @@ static void test_a_listing_pauses_among_deleted_keys(void **state)
 	struct key_listing l = { .end = INT64_MAX };
 	struct fixture *f = *state;
 	struct plog *p = start(f);
-	struct key_listed got;
+	struct key_listed got = { 0 };
 	unsigned pause_cnt = 0;
 	int r;
 

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "lib/base/assert.h"
 #include "programs/client/cgroup.h"
 
 /* The test runner provides a private working directory and deletes it afterward. */
@@ -20,7 +21,7 @@ static void put(const char *path, const char *text)
 		mkdir(dir, 0700);
 	}
 	f = fopen(path, "we");
-	assert_non_null(f);
+	ASSERT(f);
 	assert_true(fputs(text, f) >= 0);
 	assert_int_equal(fclose(f), 0);
 }
