@@ -173,13 +173,27 @@ static int write_settings(struct writer *w, const char *dir)
 	return create(w, dir, "broker.conf", 0644);
 }
 
+/* Returns the only word in the file, or an empty one. */
+static struct word only_word(const struct buf *file)
+{
+	struct word w;
+
+	if (!file->len)
+		return word_of("");
+	w = word_trim(word_skip_bom(word_of_buf(file)), WORD_SPACES);
+	for (size_t i = 0; i < w.len; i++)
+		if ((uint8_t)w.text[i] <= ' ')
+			return word_of("");
+	return w;
+}
+
 /* A token file needs no step after the cluster's start, and works without a quorum. It reveals
  * nothing that the broker's key in the same directory does not already grant. */
 static int write_tokens(struct writer *w, const char *dir)
 {
 	struct buf file = { 0 };
 	int r = secret_file_read(PASSWORD_FILE, &file);
-	struct word password = word_trim(word_skip_bom(word_of_buf(&file)), WORD_SPACES);
+	struct word password = only_word(&file);
 
 	buf_printf(&w->text,
 		   "# The administrator's login, as `PASSWORD USER`. A change applies within a "
@@ -187,6 +201,8 @@ static int write_tokens(struct writer *w, const char *dir)
 		   "# Other users belong in the mount's cluster/users.\n%.*s root\n",
 		   (int)password.len, password.text);
 	buf_erase(&file);
+	if (!r && !password.len)
+		return sentence_refuse(w->message, PASSWORD_FILE ": expected one word");
 	return r ? fail(w, PASSWORD_FILE, r) : create(w, dir, "tokens", 0600);
 }
 

@@ -68,6 +68,11 @@ fails("File too large", "--add", "a", preexec_fn=limit_file_size)
 (HOME / "4").mkdir()
 fails("./4 exists", "--add", "a")
 (HOME / "4").rmdir()
+password = (HOME / "admin/password").read_text()
+for text in "", "\ufeff\r\n", "two words\n", "two\nlines\n":
+    (HOME / "admin/password").write_text(text)
+    fails("admin/password", "--add", "a")
+(HOME / "admin/password").write_text(password)
 
 # An editor has saved the list, without broker 1.
 listed = HOME / "admin/brokers"
