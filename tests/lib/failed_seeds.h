@@ -49,6 +49,7 @@ static const struct failed_seed {
 	{ "mixed", 902141189 },
 	{ "mixed", 902141191 },
 	{ "mixed", 931091104 },
+	{ "model_plog", 20279693 },
 	{ "model_replica", 902149084 },
 };
 

@@ -5,6 +5,7 @@
 #include "tests/sim/model_plog.h"
 
 #define STEPS_MAX 100000U
+#define COLD_RETRIES 100U
 
 void init_keys(struct model *m)
 {
@@ -53,13 +54,28 @@ static void await_index(struct model *m, unsigned *steps)
 	} while (!step_keys(m));
 }
 
+/* Waits for what a lookup has asked for, if anything. The simulated disk forgets pages too quickly
+ * for a lookup that passes many removed records. As in a broker, the background work continues
+ * during its retries, and replaces the stale run. */
+static bool await_retry(struct model *m, int r, unsigned *steps)
+{
+	if (r == -EBUSY)
+		await_index(m, steps);
+	if (r != -EAGAIN)
+		return r == -EBUSY;
+	warm(m);
+	CHECK(m, (*steps)++ < STEPS_MAX);
+	if (*steps > COLD_RETRIES)
+		step_keys(m);
+	return true;
+}
+
 static int look_up(struct model *m, const struct key_query *q, struct key_found *ret)
 {
-	for (unsigned steps = 0;; await_index(m, &steps)) {
-		int r;
+	for (unsigned steps = 0;;) {
+		int r = key_by_index(&m->log, q, ret);
 
-		WARM(m, r, key_by_index(&m->log, q, ret));
-		if (r != -EBUSY)
+		if (!await_retry(m, r, &steps))
 			return r;
 	}
 }
@@ -67,12 +83,9 @@ static int look_up(struct model *m, const struct key_query *q, struct key_found 
 static int list(struct model *m, struct key_listing *l, struct key_listed *ret)
 {
 	for (unsigned steps = 0;;) {
-		int r;
+		int r = key_list_step(&m->log, l, ret);
 
-		WARM(m, r, key_list_step(&m->log, l, ret));
-		if (r == -EBUSY)
-			await_index(m, &steps);
-		else if (r != -EINPROGRESS)
+		if (!await_retry(m, r, &steps) && r != -EINPROGRESS)
 			return r;
 	}
 }
