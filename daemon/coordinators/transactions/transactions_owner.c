@@ -10,6 +10,8 @@
  */
 #include "daemon/coordinators/transactions/transactions_impl.h"
 
+#include "lib/base/log.h"
+
 #include <errno.h>
 
 /* How often waiting requests are retried. */
@@ -162,5 +164,7 @@ int txn_take_over(struct transactions *all)
 	all->serials.last += MAX(SERIALS_MARGIN, SERIALS_MARGIN_PER_SHARD * all->shards->cnt);
 	if (r)
 		txn_give_up(all);
+	else if (!list_is_empty(&all->stages.commits))
+		LOG_AT(LOG_INFO, "transactions", 0, "resuming commits of the previous coordinator");
 	return r;
 }
