@@ -31,6 +31,9 @@ if os.environ.get("LOAD_LOGIN"):
     COMMON |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}
     COMMON["sasl.username"], COMMON["sasl.password"] = os.environ["LOAD_LOGIN"].split(":")
 BACKLOG = 30 if os.environ.get("LOAD_PACED") else 2000
+BROKER_STATS = ("name", "state", "outbuf_cnt", "waitresp_cnt", "rxidle", "rxerrs", "req_timeouts")
+PARTITION_STATS = ("partition", "leader", "leader_epoch", "broker", "fetch_state", "next_offset",
+                   "hi_offset")
 stopping = []
 
 
@@ -150,6 +153,23 @@ def transactional(name, servers):
         time.sleep(0.02)
 
 
+def new_consumer(name, servers, settings):
+    """Keeps the state of its connections and partitions in log.NAME, which explains a stall."""
+    def save(text):
+        stats = json.loads(text)
+        with open(f"log.{name}", "w", encoding="ascii") as f:
+            print(time.strftime("%T", time.gmtime()), "queued", stats["replyq"], file=f)
+            for b in stats["brokers"].values():
+                print(*(f"{key}={b[key]}" for key in BROKER_STATS), file=f)
+            for topic, t in stats["topics"].items():
+                for p in t["partitions"].values():
+                    print(topic, *(f"{key}={p[key]}" for key in PARTITION_STATS), file=f)
+
+    return Consumer(COMMON | settings | {
+        "bootstrap.servers": servers, "auto.offset.reset": "earliest",
+        "statistics.interval.ms": 10000, "stats_cb": save})
+
+
 def consume(consumer):
     while not stopping:
         for m in consumer.consume(500, 0.2):
@@ -163,8 +183,7 @@ def consume(consumer):
 
 def assigned(name, servers):
     """Reads all partitions from their start, without a group."""
-    consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": name,
-                                  "enable.auto.commit": False, "auto.offset.reset": "earliest"})
+    consumer = new_consumer(name, servers, {"group.id": name, "enable.auto.commit": False})
     consumer.assign([TopicPartition(topic, p, OFFSET_BEGINNING)
                      for topic, cnt in PARTITIONS.items() for p in range(cnt)])
     note("assigned")
@@ -172,9 +191,9 @@ def assigned(name, servers):
 
 
 def member(name, servers):
-    consumer = Consumer(COMMON | {"bootstrap.servers": servers, "group.id": "load",
-                                  "auto.offset.reset": "earliest", "session.timeout.ms": 15000,
-                                  "heartbeat.interval.ms": 1000, "auto.commit.interval.ms": 500})
+    consumer = new_consumer(name, servers, {
+        "group.id": "load", "session.timeout.ms": 15000, "heartbeat.interval.ms": 1000,
+        "auto.commit.interval.ms": 500})
     consumer.subscribe(list(PARTITIONS), on_assign=lambda *_: note("assigned"))
     consume(consumer)
 
