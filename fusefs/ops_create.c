@@ -62,9 +62,8 @@ static void refuse_create(struct fs_req *req, const struct where *w, const char 
 						    : "cannot create files here");
 }
 
-/* For a schema or a value, the reply says that CREATE is not implemented. From then on, the kernel
- * creates every file with mknod and opens it as usual, so an open file always has a name
- * of its own. */
+/* For a schema or a value, the reply is ENOSYS on purpose. From then on, the kernel creates every
+ * file with mknod and opens it as usual, so an open file always has a name of its own. */
 void op_create(struct fs_req *req, const struct where *w)
 {
 	if (w->kind == NODE_SUBJECT || key_is_value_name(w, req->in.name))
