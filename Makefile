@@ -11,8 +11,8 @@ B := build$(CROSS:%=-%)$(if $(COV),-coverage)$(if $(SAN),-$(subst $(comma),-,$(S
 CC := $(if $(CROSS),$(CROSS_CC),gcc)
 CFLAGS := -std=gnu23 -O2 -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
 	-Wno-unused-parameter -fno-strict-aliasing
-# Full debug information takes a quarter of the compile time. CI needs only line numbers.
-CFLAGS += $(if $(CI),-g1 -Werror,-g)
+# Backtraces need only line numbers. DEBUG=1 adds the variables, and a third to the compile time.
+CFLAGS += $(if $(DEBUG),-g,-g1)
 # gcc decides which warnings the source must avoid, and clang has more.
 CFLAGS += $(if $(CROSS),-Wno-missing-field-initializers -Wno-string-plus-int)
 # All brokers of a cluster must get the same results from the same input. arm64 would otherwise have
@@ -25,7 +25,7 @@ LDFLAGS :=
 ifneq ($(SAN),)
 # Sanitized builds take four times as long with -O2 and run only an eighth faster. With -Og, gcc
 # gives false warnings about uninitialized variables. SAN_OPT=-O0 replaces -Og.
-CFLAGS += -fsanitize=$(SAN) -fno-omit-frame-pointer $(or $(SAN_OPT),-Og) -g1
+CFLAGS += -fsanitize=$(SAN) -fno-omit-frame-pointer $(or $(SAN_OPT),-Og)
 # Only clang reports NULL + 0 on an empty buffer, which would stop the fuzzers early.
 CFLAGS += $(if $(findstring fuzzer,$(SAN)),-fno-sanitize=pointer-overflow, \
 	-Wno-maybe-uninitialized)
@@ -52,10 +52,19 @@ all: $(B)/topicfs ## build the binaries; SAN=address,undefined or SAN=thread use
 # With PROGRESS=1, prints each source with the number of objects that the current flags have built.
 progress = @echo "[$$(find $(MODULES:%=$(B)/%) -name '*.o' -newer $(B)/flags \
 	2>/dev/null | sort -u | wc -l)/$(words $(product_SRC))] $<"
+# The tests install ccache, through which all clones share their objects. gcc may be a script that
+# starts the real compiler, so its version identifies it.
+CCACHE := $(shell command -v ccache)
+export CCACHE_NOHASHDIR := 1
+export CCACHE_COMPILERCHECK := string:$(shell $(CC) --version 2>/dev/null | head -n1)
+compile = $(CCACHE) $(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+# In CI, a warning is an error. -Werror would give CI its own objects, and ccache repeats warnings.
+compile_strictly = said=$$($(compile) 2>&1) && case $$said in *warning:*) false; esac || \
+	{ printf '%s\n' "$$said" >&2; exit 1; }
 $(B)/%.o: %.c $(B)/flags
 	@mkdir -p "$(@D)"
 	$(if $(PROGRESS),$(progress))
-	$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(if $(CI),$(compile_strictly),$(compile))
 # Tests spell their 16-byte IDs as text.
 $(B)/tests/%.o: private CFLAGS += -Wno-unterminated-string-initialization
 
@@ -81,7 +90,7 @@ $(B)/launcher: lib/io/launcher.c lib/io/bundle_layout.h $(B)/flags
 		-fno-pie -nostdlib -static -s -o $@ $<
 $(B)/programs/http/asset.o: $(http_ASSETS:%=programs/http/%)
 
-# Changing the flags (CI=true, another compiler) or the sysroot rebuilds everything.
+# Changing the flags (DEBUG=1, another compiler) or the sysroot rebuilds everything.
 flags := $(CC) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS)
 $(B)/flags: always $(SYSROOT:%=%/unpacked)
 	@mkdir -p $(B)

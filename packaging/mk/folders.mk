@@ -20,8 +20,9 @@ closure = $(if $(filter-out $(1),$(uses)),$(call closure,$(sort $(1) $(uses))),$
 needs = $(call closure,$(sort $(call subfolders,lib/base $(1))))
 archives = $(patsubst %,$(B)/%.a,$(needs))
 
-# Sanitized programs are large and many, and mold links them several times as fast.
-linker := $(if $(and $(SAN),$(shell command -v ld.mold)),-fuse-ld=mold -Wl$(comma)--no-fork)
+# Test programs are large and many, and mold links them several times as fast. The released programs
+# are linked alike on every machine.
+linker = $(if $(CROSS),,$(if $(SAN)$(filter $(B)/tests/%,$@),-fuse-ld=mold -Wl$(comma)--no-fork))
 # The recipe that links a rule's prerequisites with the libraries of these folders.
 link = $(CC) $(LDFLAGS) $(linker) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
 	-Wl,--end-group $(foreach f,$(needs),$($(f)_LIBS))
