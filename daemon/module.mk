@@ -112,7 +112,7 @@ daemon/kafka/groups_CHECKS := kafka_members kafka_group* members
 
 # The Kafka requests about share groups and about the settings of groups.
 FOLDERS += daemon/kafka/share
-daemon/kafka/share_SRC := group_configs.c old_coordinator.c share_fetch.c share_group.c \
+daemon/kafka/share_SRC := group_configs.c share_fetch.c share_group.c \
 	share_items.c share_lease.c share_offsets.c
 daemon/kafka/share_USES := $(daemon/kafka_USES) daemon/kafka daemon/coordinators/queues/queues.h
 daemon/kafka/share_CHECKS := kafka_share* kafka_group_settings acl_kafka_offsets shares

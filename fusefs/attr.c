@@ -171,8 +171,7 @@ static void get_attr(struct fs *fs, const struct where *w, uint32_t uid, bool re
 		/* wait_for_log() has already reported any error. */
 		if (producer_file_attr(fs, w, &st))
 			st.st_size = 0;
-	} else if (!node_appends(w->kind) && w->kind != NODE_STREAM &&
-		   w->kind != NODE_GROUP_KAFKA && w->kind != NODE_GROUP_LIST) {
+	} else if (!node_appends(w->kind) && w->kind != NODE_STREAM && w->kind != NODE_GROUP_LIST) {
 		fs_attr_size(&st, renders_text ? text_len(fs, w, uid) : 0);
 		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS || node_is_gathered(w->kind))
 			set_ms(&st.st_mtim, be_now_ms(fs->host));

@@ -64,7 +64,6 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 	case NODE_REJECT:
 	case NODE_ACK:
 	case NODE_OFFSET:
-	case NODE_GROUP_KAFKA:
 		return &group_control_ops;
 	case NODE_REDRIVE:
 		return &redrive_file_ops;

@@ -83,11 +83,9 @@ void fs_refuse(struct fs_req *req, int err, const struct where *w, const char *c
 	*fs->remark = '\0';
 }
 
-int handle_errno(const struct fs *fs, const struct handle *h, int err)
+int handle_errno(const struct handle *h, int err)
 {
-	if (err == -ESTALE && handle_is_gone(h) && be_has_deleted_errno(fs->host))
-		return -ENODEV;
-	return err;
+	return err == -ESTALE && handle_is_gone(h) ? -ENODEV : err;
 }
 
 void fs_refuse_handle(struct fs_req *req, int err, const struct handle *h, const char *fmt, ...)
@@ -103,7 +101,7 @@ void fs_refuse_handle(struct fs_req *req, int err, const struct handle *h, const
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	explain_denial(err, &c, text, sizeof(text));
-	err = handle_errno(fs, h, err);
+	err = handle_errno(h, err);
 	fs_note(fs, err, &c, h, text);
 	fs_reply_err(req, err);
 	*fs->remark = '\0';

@@ -15,7 +15,7 @@ static_assert(FS_SET_MODE == FATTR_MODE && FS_SET_UID == FATTR_UID && FS_SET_GID
 		      FS_SET_TIMES_NOW == (FATTR_ATIME_NOW | FATTR_MTIME_NOW) &&
 		      FS_OPEN_NONSEEKABLE == FOPEN_NONSEEKABLE && FS_OPEN_STREAM == FOPEN_STREAM &&
 		      FS_WRITE_MAPPED == FUSE_WRITE_CACHE && FS_LOCK_FLOCK == FUSE_LK_FLOCK &&
-		      FS_POLL_NOTIFY == FUSE_POLL_SCHEDULE_NOTIFY && FS_IOCTL_DIR == FUSE_IOCTL_DIR,
+		      FS_POLL_NOTIFY == FUSE_POLL_SCHEDULE_NOTIFY,
 	      "flags need no translation");
 static_assert(sizeof(struct dir_entry) == FUSE_NAME_OFFSET &&
 		      sizeof(struct fs_lock) == sizeof(struct fuse_file_lock),

@@ -129,7 +129,7 @@ static inline bool handle_is_gone(const struct handle *h)
 }
 
 /* Turns -ESTALE into -ENODEV if the file will never work again, because programs retry ESTALE. */
-int handle_errno(const struct fs *fs, const struct handle *h, int err);
+int handle_errno(const struct handle *h, int err);
 
 /* fh: the key that the kernel knows it by already, or 0. */
 MUST_CHECK int handle_new(struct fs *fs, const struct where *w, int flags, uint32_t uid,

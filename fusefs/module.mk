@@ -27,7 +27,7 @@ fusefs/kernel_CHECKS := produce_large_pages produce_programs consume_programs co
 # The permission checks of the mount and the socket.
 FOLDERS += fusefs/permission
 fusefs/permission_SRC := permission.c recheck.c target.c viewer.c
-fusefs/permission_USES := $(fusefs_BELOW) fusefs lib/protocol/group_file.h
+fusefs/permission_USES := $(fusefs_BELOW) fusefs
 fusefs/permission_CHECKS := acl_table mode_checks acl_rules link_files mixed key_permissions
 
 # Files that accept records and schemas.

@@ -82,7 +82,7 @@ enum node_kind {
 	NODE_TRANSACTION_KEY,
 	NODE_SCHEMA,	     /* schemas/S/N: its name is "S/N" */
 	NODE_SUBJECT_CONFIG, /* "S/config" */
-	NODE_GROUP_KAFKA,    /* the file of lib/protocol/group_file.h */
+	NODE_UNUSED,	     /* the later kinds keep their numbers across a reload */
 	NODE_OVERRIDES,	     /* a fixed file; the numbers below NODE_TOPIC are used up */
 	NODE_PLAN,	     /* likewise */
 	NODE_DELAY,	     /* topics/T/after/DURATION */

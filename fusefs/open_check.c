@@ -97,6 +97,6 @@ int open_check(const struct fs *fs, const struct where *w, int flags, const char
 		return -ENOENT;
 	}
 	if (w->kind == NODE_REDRIVE)
-		return be_redrive_check(fs->host, w->topic, ret_why);
-	return writes && where_is_value(w) ? key_writer_check_open(fs, w, flags, ret_why) : 0;
+		return be_redrive_check(w->topic, ret_why);
+	return writes && where_is_value(w) ? key_writer_check_open(w, flags, ret_why) : 0;
 }

@@ -84,18 +84,6 @@ static bool refuse_revoked(struct fs_req *req, struct handle *h)
 	return r;
 }
 
-static bool refuse_group_change(struct fs_req *req, struct handle *h, const char *data, size_t len)
-{
-	struct be_why why;
-	int r = h->kind == NODE_GROUP_KAFKA && len
-			? permission_check_group_change(req, h, (uint8_t)*data, &why)
-			: 0;
-
-	if (r)
-		fs_refuse_handle(req, r, h, "%s", why.text);
-	return r;
-}
-
 static const char *gone_text(const struct be_group *g)
 {
 	return g && (g->deleted || g->key) ? "the group was deleted" : "the topic was deleted";
@@ -322,7 +310,6 @@ void ops_write(struct fs_req *req, struct handle *h, const struct file_write *wr
 	struct where w;
 
 	if (refuse_lost(req, h) || refuse_revoked(req, h) ||
-	    refuse_group_change(req, h, data, len) ||
 	    transaction_guard_refuses(req, h, (struct word){ data, len }) ||
 	    throttle_delays_write(req->fs, req, h, len))
 		return;
@@ -434,8 +421,7 @@ void ops_release(struct fs *fs, struct handle *h)
 	int r = h->ops->drain ? h->ops->drain(fs, h, &why) : 0;
 
 	if (r)
-		fs_note(fs, handle_errno(fs, h, r), &(struct be_caller){ .uid = h->uid }, h,
-			why.text);
+		fs_note(fs, handle_errno(h, r), &(struct be_caller){ .uid = h->uid }, h, why.text);
 	lock_drop(fs->locks, lock_key(h), LOCK_SPACE_FLOCK, h->fh);
 	while (h->lock_owner_cnt)
 		drop_owner(fs, h, h->lock_owners[0]);
@@ -645,8 +631,5 @@ void op_lock(struct fs_req *req, struct handle *h)
 
 void op_ioctl(struct fs_req *req)
 {
-	if (req->in.mode == FILES_IOCTL_TID && !(req->in.flags & FS_IOCTL_DIR))
-		fs_reply_value(req, (uint32_t)req->caller.pid);
-	else
-		fs_reply_err(req, -ENOTTY);
+	fs_reply_err(req, -ENOTTY);
 }

@@ -154,8 +154,7 @@ static bool is_status(enum node_kind kind)
 {
 	return kind == NODE_STATUS || kind == NODE_PARTITIONS || kind == NODE_GROUP ||
 	       kind == NODE_LAG || kind == NODE_STATE || kind == NODE_GROUP_CONFIG ||
-	       kind == NODE_GROUP_KAFKA || kind == NODE_GROUP_LIST || kind == NODE_CONTROL ||
-	       kind == NODE_REDRIVE;
+	       kind == NODE_GROUP_LIST || kind == NODE_CONTROL || kind == NODE_REDRIVE;
 }
 
 static bool awaits_barrier(struct fs_req *req, const struct be_topic *topic, bool only_online)

@@ -66,7 +66,7 @@ enum fs_op {
 	FS_GETLK,  /* lock, owner -> lock */
 	FS_SETLK,  /* lock, owner, flags (FS_LOCK_) */
 	FS_SETLKW, /* likewise, and it may wait */
-	FS_IOCTL,  /* mode is the command, flags (FS_IOCTL_) -> value */
+	FS_IOCTL,  /* always fails */
 
 	/* A transport handles these itself. */
 	FS_INTERRUPT,
@@ -88,7 +88,6 @@ enum fs_op {
 #define FS_RELEASE_RESTART (1U << 31) /* see BE_CLOSE_RESTART */
 #define FS_POLL_NOTIFY 1U
 #define FS_LOCK_FLOCK 1U
-#define FS_IOCTL_DIR (1U << 4)
 /* A READ has these besides the flags of open(). The kernel reads a page of a mapping. */
 #define READ_MAPPED (1U << 31)
 /* The read has waited for its stream's wait=, and returns 0 unless there is a record. */

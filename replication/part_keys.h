@@ -46,9 +46,6 @@ MUST_CHECK int part_key_back(struct be_partition *p, struct record_key key, int6
  *
  * A key that has a value throughout a listing appears exactly once. Its record is at or after
  * l->end only if compaction may have removed the earlier ones; see plog_key_list().
- *
- * Like the other calls for a prefix, it fails with -EPROTONOSUPPORT if only brokers of an older
- * release have the partition.
  */
 MUST_CHECK int part_key_list(struct be_partition *p, const struct key_listing *l,
 			     struct key_item *ret);

@@ -816,9 +816,6 @@ const char *part_error(const struct be_partition *p, int err)
 {
 	if (err == -EOPNOTSUPP)
 		return key_log_explain(p);
-	if (err == -EPROTONOSUPPORT && p->far)
-		return "the brokers with this partition are too old to list keys or follow a "
-		       "prefix: upgrade them";
 	if (err == -EACCES && p->far)
 		return SCOPE_DENIED_TEXT;
 	if (err && err == part_check_erasures(p))

@@ -23,7 +23,6 @@ struct question {
 	struct list waiters;
 	int64_t took_ms; /* until the response came */
 	uint64_t done_round;
-	unsigned unsupported_cnt; /* attempts that went to a broker of an older release */
 	/* For a page of a listing: the last round that used it, and the last item that was passed.
 	 */
 	uint64_t used_round;

@@ -576,20 +576,6 @@ void part_on_seen(struct be_partition *p, const struct look_answer *a, const voi
 	}
 }
 
-/* Tries the other replicas first. part_source_node() chooses the leader every second time. */
-void part_on_unsupported(struct be_partition *p, const struct look *l)
-{
-	struct question *q = CONTAINER_OF(l, struct question, look);
-	struct replica_set scratch;
-
-	PRE(look_is_by_prefix(l->what));
-	q->due_ms = all_of(p->far)->mono_ms;
-	if (++q->unsupported_cnt <= 2 * part_set(p, &scratch)->cnt)
-		return;
-	q->answer.err = -EPROTONOSUPPORT;
-	finish(p->far, q);
-}
-
 /* ---- The calls of part.h ---- */
 
 int part_far_open(struct be_partition *p, struct be_why *why)

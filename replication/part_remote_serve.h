@@ -22,12 +22,11 @@ enum look_what {
 	LOOK_PASS_DAMAGE,    /* offset */
 	LOOK_BYTES,	     /* position, length: returns these bytes of the partition file */
 	LOOK_BATCHES,	     /* offset: returns an export (store/copy.h) */
-	/* The rest require key.index, and therefore wire version 11. */
-	LOOK_KEY_RECORDS, /* offset: returns the key's records up to the offset in the result */
-	LOOK_KEY_LAST,	  /* returns the key's newest record */
-	LOOK_KEY_BACK,	  /* offset, n */
-	LOOK_KEY_HASHES,  /* offset: returns the hashes of all keys, likewise up to an offset */
-	/* The rest require SINCE_KEY_LISTING. */
+	/* The rest require key.index. */
+	LOOK_KEY_RECORDS,    /* offset: returns the key's records up to the offset in the result */
+	LOOK_KEY_LAST,	     /* returns the key's newest record */
+	LOOK_KEY_BACK,	     /* offset, n */
+	LOOK_KEY_HASHES,     /* offset: returns the hashes of all keys, likewise up to an offset */
 	LOOK_PREFIX_RECORDS, /* like LOOK_KEY_RECORDS, for all keys with a prefix */
 	LOOK_KEY_PREFIXES,   /* offset, n: like LOOK_KEY_HASHES, with up to n bytes of each key */
 	/* end, length of the prefix, enum look_list_flags, n: returns up to n items. The key is the
@@ -42,11 +41,6 @@ enum look_list_flags { LOOK_LIST_AFTER = 1, LOOK_LIST_RECORDS = 2 };
 static inline bool look_is_by_key(enum look_what what)
 {
 	return what >= LOOK_KEY_RECORDS;
-}
-
-static inline bool look_is_by_prefix(enum look_what what)
-{
-	return what >= LOOK_PREFIX_RECORDS;
 }
 
 /* Whether the response has the matching records of a range of offsets. */
@@ -82,8 +76,5 @@ struct look_answer {
 	struct part_size size;
 	char sentence[256]; /* the error message for -EIO and -EHOSTUNREACH */
 };
-
-/* The broker calls this instead of sending a request that the other broker would not understand. */
-void part_on_unsupported(struct be_partition *p, const struct look *l);
 
 #endif

@@ -155,13 +155,6 @@ struct asker {
 	const struct id_scope *scope; /* NULL unless it is a restricted mount */
 };
 
-/* Brokers of 0.4.0 report links with a mode that admits everyone, so the mode of the cluster must
- * not count. */
-static unsigned want_for(const struct acl_object *on)
-{
-	return on->type == ACL_CLUSTER ? MAY_OWN : MAY_SEARCH;
-}
-
 static bool may_send(void *ctx, const struct acl_object *on)
 {
 	const struct asker *a = ctx;
@@ -171,7 +164,7 @@ static bool may_send(void *ctx, const struct acl_object *on)
 		return !a->scope;
 	effective = acl_effective(*on, host_ignores_others(a->host));
 	return scope_allows(host_access(a->host), a->scope, NULL, &effective, ACL_DESCRIBE,
-			    want_for(on));
+			    MAY_SEARCH);
 }
 
 void broker_health_on_message(struct broker *b, uint32_t node, const struct forwarded *head,
@@ -228,7 +221,7 @@ static bool may_describe(void *ctx, const struct acl_object *on)
 	if (!on)
 		return !r->who.uid && host_allows(r->host, &r->who, ACL_NEW(ACL_TOPIC, ""),
 						  ACL_DESCRIBE, MAY_SEARCH);
-	return host_allows(r->host, &r->who, on, ACL_DESCRIBE, want_for(on));
+	return host_allows(r->host, &r->who, on, ACL_DESCRIBE, MAY_SEARCH);
 }
 
 int be_health_print(struct host *host, const struct be_caller *c, struct buf *out)

@@ -112,9 +112,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 
 	if (r)
 		return r;
-	/* Older brokers do not accept it in a file name, and it makes gateways use new event IDs.
-	 */
-	if (!*prefix && metadata_version(host_metadata(&b->host)) >= SINCE_TOPIC_INSTANCE)
+	if (!*prefix)
 		snprintf(instance, sizeof(instance), " topic_instance=%016llx",
 			 (unsigned long long)node_ino(
 				 &(struct where){ .kind = NODE_TOPIC, .topic = t }));
@@ -172,9 +170,10 @@ static void put_controller(struct broker *b, struct buf *out)
 	uint32_t blocker = c ? cluster_stop_blocker(c) : 0;
 	char id[CLUSTER_ID_TEXT_LEN + 1];
 
-	buf_printf(out, "id=%u term=%llu%s%s", c ? cluster_controller(c) : b->host.options->node,
+	/* The Kafka gateway of 0.5.0 offers transaction.version 2 only if it reads gateways=new. */
+	buf_printf(out, "id=%u term=%llu gateways=new%s",
+		   c ? cluster_controller(c) : b->host.options->node,
 		   (unsigned long long)metalog_term(b->host.meta),
-		   metadata_has_new_gateways(host_metadata(&b->host)) ? " gateways=new" : "",
 		   b->host.parts->is_rejoining ? " state=rejoining" : "");
 	if (lagging)
 		buf_printf(out, " lagging=%u", lagging);
@@ -214,17 +213,13 @@ static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
 {
 	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(&b->host), t->id);
 	struct topic_config c;
-	bool has_sync;
 
 	if (!mt)
 		return;
 	broker_topic_config(b, mt, &c);
-	/* Until the upgrade is finalized, a listing with `sync` could not be written back.
-	 * topic_config_print() omits the inherited value true. */
-	has_sync = metadata_version(host_metadata(&b->host)) >= SINCE_SYNC_DEFAULT;
-	c.sync |= !has_sync;
 	topic_config_print(&c, out);
-	if (has_sync && c.sync && !c.set[TOPIC_SYNC])
+	/* That omits the inherited value true. */
+	if (c.sync && !c.set[TOPIC_SYNC])
 		buf_put_str(out, "sync=true\n");
 }
 
@@ -284,7 +279,6 @@ int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf
 	case BE_TEXT_GROUP_CONFIG:
 	case BE_TEXT_GROUP_STATE:
 	case BE_TEXT_GROUP_LAG:
-	case BE_TEXT_GROUP_KAFKA_OFFSETS:
 		return -EINVAL; /* the coordinator's */
 	}
 	return r ? r : buf_err(out);

@@ -220,9 +220,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	t->log_config->partition_cnt = t->part_cnt;
 	t->log_config->is_users = !t->internal;
 	t->log_config->is_in_cluster = b->host.cluster;
-	t->log_config->sets_has_batches =
-		metadata_version(host_metadata(&b->host)) >= SINCE_HAS_BATCHES;
-	t->log_config->may_spool = metadata_version(host_metadata(&b->host)) >= SINCE_SPOOL;
+	t->log_config->sets_has_batches = t->log_config->may_spool = true;
 	t->log_config->awaits_upload = topic_config_uploads(&c);
 	/* The settings may have changed while this broker was down, so nothing is deleted yet. */
 	if (b->host.parts->is_rejoining || t->entry) {
@@ -332,19 +330,4 @@ void broker_topics_init(struct broker *b)
 	/* In a cluster most of them follow. */
 	if (!b->host.cluster)
 		serials_settle(&b->host.topics);
-}
-
-bool be_requires_append(struct host *host)
-{
-	return metadata_version(host_metadata(host)) >= SINCE_APPEND_ONLY;
-}
-
-bool be_has_deleted_errno(struct host *host)
-{
-	return metadata_version(host_metadata(host)) >= SINCE_DELETED_ERRNO;
-}
-
-bool be_allows_roaming(struct host *host)
-{
-	return metadata_version(host_metadata(host)) >= SINCE_ROAMING;
 }

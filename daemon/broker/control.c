@@ -41,7 +41,6 @@ struct control {
 	struct kafka_place kafka;
 	bool has_kafka;
 	bool starts_audit, repairs_store;
-	bool raises_features;
 	struct metadata_cmd settings; /* the logins and set lines */
 	bool prepares_stop;
 	enum stop_request stop;
@@ -335,8 +334,9 @@ static int kafka(struct control *c, char **args)
 	if (group_name_check(args[0]) || (!is_none && !strchr(args[0], ':')))
 		return why_fail(c->why, -EINVAL, "invalid address \"%.100s\"; expected HOST:PORT",
 				args[0]);
+	/* The gateway of 0.5.0 adds that word. */
 	if (args[1] && (is_none || strcmp(args[1], "new") != 0))
-		return why_fail(c->why, -EINVAL, "usage: kafka HOST:PORT [new]|none");
+		return why_fail(c->why, -EINVAL, "usage: kafka HOST:PORT|none");
 	snprintf(c->kafka.address, sizeof(c->kafka.address), "%s", is_none ? "" : args[0]);
 	*c->kafka.listeners = '\0';
 	c->has_kafka = true;
@@ -399,19 +399,13 @@ static void apply_kafka(struct control *c)
 		cluster_tell_kafka(b->host.cluster);
 }
 
-static int features(struct control *c, char **args)
+static int finalize(struct control *c, char **args)
 {
 	if (host_is_mount(&c->b->host))
 		return why_fail(c->why, -EOPNOTSUPP,
 				"this command must be written on a broker's mount");
-	c->raises_features = true;
-	return check_cluster(c, ACL_CLUSTER_ACTION);
-}
-
-static int finalize(struct control *c, char **args)
-{
 	c->finalizes = true;
-	return features(c, args) ?: check_cluster(c, ACL_ALTER);
+	return check_cluster(c, ACL_CLUSTER_ACTION) ?: check_cluster(c, ACL_ALTER);
 }
 
 static int logins(struct control *c, char **args)
@@ -440,7 +434,7 @@ static int set(struct control *c, char **args)
 static int change_settings(struct control *c, struct completion *token)
 {
 	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped ||
-	    c->raises_features || c->repairs_store)
+	    c->finalizes || c->repairs_store)
 		return why_fail(c->why, -EINVAL,
 				"logins and set cannot be combined with other commands");
 	c->settings.kind = METADATA_OVERRIDES;
@@ -448,21 +442,11 @@ static int change_settings(struct control *c, struct completion *token)
 	return broker_propose(c->b, &c->settings, token, c->why);
 }
 
-/* Gateways repeat `features` until it has an effect, so it succeeds without a controller. */
-static int raise_features(struct control *c, struct completion *token)
+static int start_finalizing(struct control *c, struct completion *token)
 {
-	struct metadata_cmd cmd = { .kind = METADATA_NEW_GATEWAYS };
-	struct host *host = &c->b->host;
-
 	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped)
-		return why_fail(c->why, -EINVAL, "%s must be the only command in its write",
-				c->finalizes ? "finalize" : "features");
-	if (c->finalizes)
-		return cluster_finalize(host, false, token, c->why);
-	if (metadata_has_new_gateways(host_metadata(host)) || c->b->follower ||
-	    (host->cluster && !cluster_controller(host->cluster)))
-		return 0;
-	return broker_propose(c->b, &cmd, token, c->why);
+		return why_fail(c->why, -EINVAL, "finalize must be the only command in its write");
+	return cluster_finalize(&c->b->host, false, token, c->why);
 }
 
 /* Fails if this process was started because a reload has failed. */
@@ -556,10 +540,9 @@ static const struct control_command {
 	{ "drain", 1, "drain ID", drain },
 	{ "elect", 1, "elect TOPIC|all", elect },
 	{ "erase", 2, "erase TOPIC KEY", reject_erase },
-	{ "features", 0, "features", features },
 	{ "finalize", 0, "finalize", finalize },
 	{ "flush", 0, "flush", flush },
-	{ "kafka", 2, "kafka HOST:PORT [new]|none", kafka },
+	{ "kafka", 2, "kafka HOST:PORT|none", kafka },
 	{ "listeners", 1, "listeners LIST", listeners },
 	{ "logins", 1, "logins private|open", logins },
 	{ "prefer", 1, "prefer TOPIC|all", prefer },
@@ -599,7 +582,7 @@ static int reject_unknown(struct control *c, const char *name)
 static bool is_local(const struct control_command *cmd)
 {
 	return cmd->check == kafka || cmd->check == listeners || cmd->check == reload ||
-	       cmd->check == reload_result || cmd->check == features || cmd->check == pressure;
+	       cmd->check == reload_result || cmd->check == pressure;
 }
 
 static bool accepts_args(const struct control_command *cmd, unsigned cnt)
@@ -691,7 +674,7 @@ static int skip_batches(struct control *c)
 static int start_repair(struct control *c, struct completion *token)
 {
 	if (c->elect_cnt || c->job.kind || c->trim_cnt || c->starts_audit || *c->skipped ||
-	    c->raises_features)
+	    c->finalizes)
 		return why_fail(c->why, -EINVAL,
 				"repair-store must be the only command in its write");
 	LOG_AT(LOG_INFO, "tiered storage", 0, "user %u asks for a repair", c->caller->uid);
@@ -720,8 +703,8 @@ int be_cluster_control(struct host *host, const struct be_caller *caller, const 
 		err = change_settings(&c, token);
 	if (!err && c.repairs_store)
 		err = start_repair(&c, token);
-	if (!err && c.raises_features)
-		err = raise_features(&c, token);
+	if (!err && c.finalizes)
+		err = start_finalizing(&c, token);
 	if (!err && *c.skipped)
 		err = skip_batches(&c);
 	if (!err && c.starts_audit)

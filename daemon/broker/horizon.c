@@ -273,10 +273,8 @@ void horizons_tick(struct horizons *all, struct host *host, int64_t mono_ms)
 	all->due_ms = mono_ms + REPORT_MS;
 	if (host->cluster)
 		timers_wake_at(&host->timers, all->due_ms);
-	/* An older coordinator never reports. */
-	if (metadata_version(host_metadata(host)) >= SINCE_FORWARDED_HORIZON)
-		for (unsigned kind = 0; kind < HORIZON_KIND_CNT; kind++)
-			oldest_ms = MIN(oldest_ms, advance(all, host, kind, mono_ms));
+	for (unsigned kind = 0; kind < HORIZON_KIND_CNT; kind++)
+		oldest_ms = MIN(oldest_ms, advance(all, host, kind, mono_ms));
 	if (host->cluster)
 		store_set_horizon(host->store, oldest_ms);
 }

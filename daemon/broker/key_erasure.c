@@ -323,8 +323,7 @@ void key_erasure_on_topic(struct broker *b, struct be_topic *t, const struct met
 	struct topic_erasure *e = &t->erasure;
 	struct erasure_report own;
 
-	e->is_possible = mt->own.key_index &&
-			 metadata_version(host_metadata(&b->host)) >= SINCE_METADATA_ERASE;
+	e->is_possible = mt->own.key_index;
 	if (!mt->erasures)
 		return;
 	if (b->host.ready && mt->erasures->cnt < e->pending_cnt)

@@ -5,12 +5,6 @@
 #include <errno.h>
 #include <stdio.h>
 
-static bool is_shared(const struct host *host)
-{
-	return host->cluster &&
-	       metadata_version(host_metadata(host)) >= SINCE_METADATA_STATIC_SETTINGS;
-}
-
 /* ---- Reporting ---- */
 
 static void retry_later(struct shared_settings *s)
@@ -33,7 +27,7 @@ void shared_settings_report(struct shared_settings *s)
 	struct metadata_cmd cmd = { .kind = METADATA_STATIC_SETTINGS, .node = host->options->node };
 	const struct metadata_broker *self = metadata_find_broker(host_metadata(host), cmd.node);
 
-	if (s->is_reporting || !is_shared(host) || !self || self->duty > DUTY_DRAINS)
+	if (s->is_reporting || !host->cluster || !self || self->duty > DUTY_DRAINS)
 		return;
 	config_shared(&host->options->config, &cmd.overrides);
 	if (!overrides_differences(&cmd.overrides, &self->static_settings))
@@ -70,7 +64,7 @@ void shared_settings_apply(const struct host *host, bool is_dynamic, struct conf
 	if (!host->cluster)
 		return;
 	c->sync = metadata_syncs_by_default(md);
-	if (!is_shared(host))
+	if (!host->cluster)
 		return;
 	config_shared(&host->options->config, &own);
 	/* A client-only mount can restrict its own callers, but it stores no records. */
@@ -124,7 +118,7 @@ void shared_settings_health(const struct host *host, struct health *h)
 	uint64_t given = config_shared(&host->options->config, &own), ignored;
 	struct buf text = { 0 };
 
-	if (!host->ready || host->options->bucket || (host->cluster && !is_shared(host)))
+	if (!host->ready || host->options->bucket)
 		return;
 	config_shared(&host->config, &actual);
 	ignored = overrides_differences(&own, &actual);

@@ -7,9 +7,6 @@
 
 #include <stdio.h>
 
-/* Release 0.4.0 sends this byte before the address. */
-#define NEW_MARK '\1'
-
 static bool is_valid(const struct kafka_place *p, int64_t mono_ms)
 {
 	return *kafka_place_get(p, mono_ms)->address;
@@ -55,12 +52,10 @@ void cluster_tell_kafka_to(struct cluster *c, uint32_t node)
 
 void cluster_hear_kafka(struct cluster *c, struct peer *p, const struct wire_message *m)
 {
-	bool is_new = m->len && *(const char *)m->data == NEW_MARK;
-	const char *text = m->len ? (const char *)m->data + is_new : "";
-	size_t text_len = m->len - is_new;
-	const char *space = memchr(text, ' ', text_len);
-	size_t len = space ? (size_t)(space - text) : text_len;
-	struct word list = space ? (struct word){ space + 1, text_len - len - 1 } : word_of("");
+	const char *text = m->len ? (const char *)m->data : "";
+	const char *space = memchr(text, ' ', m->len);
+	size_t len = space ? (size_t)(space - text) : m->len;
+	struct word list = space ? (struct word){ space + 1, m->len - len - 1 } : word_of("");
 
 	snprintf(p->kafka.address, sizeof(p->kafka.address), "%.*s",
 		 (int)MIN(len, sizeof(p->kafka.address) - 1), text);

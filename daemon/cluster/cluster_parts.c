@@ -32,19 +32,12 @@ static const struct wire_partition *address_of(struct cluster *c, const struct b
 	return &c->out_part;
 }
 
-static bool is_quiet(const struct cluster *c)
-{
-	return metadata_version(host_metadata(c->host)) >= SINCE_QUIET_REPLICATION;
-}
-
 static void send_fetch(void *ctx, struct be_partition *p, uint32_t node,
 		       const struct replica_fetch *f)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct replica_fetch sent = *f;
 
-	sent.is_unread &= is_quiet(c);
-	wire_put_fetch(&c->out, address_of(c, p), &sent);
+	wire_put_fetch(&c->out, address_of(c, p), f);
 	cluster_send(c, node);
 }
 
@@ -59,10 +52,8 @@ static void send_records(void *ctx, struct be_partition *p, uint32_t node,
 			 const struct replica_answer *a, const void *batches, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
-	struct replica_answer sent = *a;
 
-	sent.is_patient &= is_quiet(c);
-	wire_put_records(&c->out, address_of(c, p), &sent);
+	wire_put_records(&c->out, address_of(c, p), a);
 	compress_send(c, node, batches, len,
 		      compress_is_wanted(c, node, len) && is_plain(batches, len));
 }
@@ -109,12 +100,6 @@ static void send_read_request(void *ctx, struct be_partition *p, uint32_t node,
 {
 	struct cluster *c = cluster_of(ctx);
 
-	if (look_is_by_prefix(l->what) && cluster_peer_version(c, node) < SINCE_KEY_LISTING) {
-		/* The version of a broker that is not connected is only a lower bound. */
-		if (cluster_is_reachable(c, node))
-			part_on_unsupported(p, l);
-		return;
-	}
 	wire_put_look(&c->out, address_of(c, p), l);
 	cluster_send(c, node);
 }
@@ -149,8 +134,7 @@ static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node
 	struct cluster *c = cluster_of(ctx);
 	int64_t purged_end = 0;
 
-	if (metadata_version(host_metadata(c->host)) >= SINCE_PURGED_END &&
-	    part_purged_end(p, offset, &purged_end))
+	if (part_purged_end(p, offset, &purged_end))
 		return;
 	wire_put_lack(&c->out, address_of(c, p), offset, purged_end);
 	cluster_send(c, node);
@@ -161,8 +145,6 @@ static void send_repair_response(void *ctx, struct be_partition *p, uint32_t nod
 {
 	struct cluster *c = cluster_of(ctx);
 
-	if (len == PART_PURGED_LEN && metadata_version(host_metadata(c->host)) < SINCE_PURGED_END)
-		return;
 	wire_put_mend(&c->out, address_of(c, p));
 	cluster_send_with(c, node, batches, len);
 }

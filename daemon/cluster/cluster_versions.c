@@ -284,5 +284,7 @@ int versions_raise(struct cluster *c)
 		cmd.upgrade = next_raise(md);
 	else
 		return 0;
+	if (!cmd.upgrade.node)
+		cmd.upgrade.configured = config_given(&c->o->config);
 	return host_propose(c->host, &cmd, NULL, NULL) == -ENOMEM ? -ENOMEM : 0;
 }

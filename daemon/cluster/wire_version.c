@@ -9,7 +9,7 @@ VERSIONS_COVER(REMOTE_VERSIONS, REMOTE_KIND_LAST + 1);
 
 unsigned wire_newest(void)
 {
-	return 12;
+	return 13;
 }
 
 unsigned wire_since(enum metadata_kind kind)

@@ -156,8 +156,8 @@ static int run_end(struct request *r, struct transact_job *job)
 	struct txn_client *c = &job->client;
 	int err;
 
-	/* Only transaction.version 2 lets EndTxn end an epoch. */
-	c->is_v2 = r->q.version >= 5 && metadata_has_new_gateways(host_metadata(r->host));
+	/* From version 5 on, EndTxn also ends an epoch. */
+	c->is_v2 = r->q.version >= 5;
 	err = request_count(r, transactions_end(job->all, c, commits, request_token(r)));
 	/* Such a client never initializes again. Its own timeout is lost with its ID. */
 	if (err == -ESRCH && !commits && c->is_v2 && c->producer >= 0)

@@ -5,7 +5,7 @@
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
 #include "lib/base/assert.h"
-#include "lib/protocol/group_file.h"
+#include "lib/protocol/group_label.h"
 
 #include <errno.h>
 

@@ -117,9 +117,6 @@ static bool is_followed(const struct link *l, int i, const struct mirror_row *ro
 
 	if (i < 0 || following[i] == IGNORED || (following[i] == IF_STORE && !l->all->host->bucket))
 		return false;
-	if ((i == TOPIC_KEY_INDEX || i == TOPIC_KEY_TTL_MS) &&
-	    metadata_version(host_metadata(l->all->host)) < topic_settings[i].since)
-		return false;
 	/* Turning it off could delete the only copy of old records. */
 	if (i == TOPIC_REMOTE_STORAGE && (read_value(i, row->text, &value) || !value))
 		return false;
@@ -245,8 +242,7 @@ int mirror_settings_follow(const struct run *r, const struct metadata_topic *t, 
 		return sentence_refuse(ret_message, "the source has no settings for topic %s",
 				       name);
 	/* Only topicfs has resumable producers. */
-	if (metadata_version(run_metadata(r)) >= topic_settings[TOPIC_RESUMABLE_START].since)
-		values[TOPIC_RESUMABLE_START] = word_of(r->is_topicfs ? "manual" : "zero");
+	values[TOPIC_RESUMABLE_START] = word_of(r->is_topicfs ? "manual" : "zero");
 	for (unsigned i = 0; i < TOPIC_SETTING_CNT; i++) {
 		struct setting_change change = { .setting = i };
 		int err = 0;

@@ -119,7 +119,6 @@ static bool is_remote_kind(enum node_kind kind)
 	case NODE_STATE:
 	case NODE_LAG:
 	case NODE_GROUP_LIST:
-	case NODE_GROUP_KAFKA:
 	case NODE_REDRIVE:
 		return true;
 	default:
@@ -557,8 +556,7 @@ static struct remote_req *forward_path(struct fs_req *req, const struct where *d
 bool remote_is_text(enum node_kind kind)
 {
 	return kind == NODE_STATE || kind == NODE_LAG || kind == NODE_MEMBER ||
-	       kind == NODE_OFFSET || kind == NODE_GROUP_KAFKA || kind == NODE_GROUP_LIST ||
-	       kind == NODE_REDRIVE;
+	       kind == NODE_OFFSET || kind == NODE_GROUP_LIST || kind == NODE_REDRIVE;
 }
 
 static bool reads_status(const struct remote_req *a)
@@ -567,8 +565,6 @@ static bool reads_status(const struct remote_req *a)
 
 	if (!a->f && !node_find(a->r->fs, a->in.node, &w))
 		return false;
-	if (w.kind == NODE_GROUP_KAFKA)
-		return a->in.op != FS_WRITE;
 	/* These two are the only names in a group's directory that the coordinator looks up. */
 	return w.kind == NODE_LAG || w.kind == NODE_STATE || w.kind == NODE_GROUP_LIST ||
 	       (w.kind == NODE_GROUP && a->in.op == FS_LOOKUP);
@@ -592,8 +588,8 @@ bool remote_has_size(const struct fs *fs, const struct where *w)
 	enum node_kind kind = w->kind;
 
 	return is_for_producers(fs, kind) ||
-	       (remote_is_text(kind) && kind != NODE_GROUP_KAFKA && kind != NODE_GROUP_LIST &&
-		kind != NODE_REDRIVE && remote_is_away(fs, w->group)) ||
+	       (remote_is_text(kind) && kind != NODE_GROUP_LIST && kind != NODE_REDRIVE &&
+		remote_is_away(fs, w->group)) ||
 	       (remote_has_transactions(fs) &&
 		(kind == NODE_TRANSACTION || kind == NODE_TRANSACTION_CONTROL ||
 		 kind == NODE_TRANSACTION_STATE));

@@ -7,7 +7,6 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/read/text.h"
-#include "lib/protocol/group_file.h"
 #include "lib/protocol/group_list.h"
 
 #include <errno.h>
@@ -18,8 +17,7 @@
 bool group_is_control(enum node_kind kind)
 {
 	return kind == NODE_COMMIT || kind == NODE_SEEK || kind == NODE_REJECT ||
-	       kind == NODE_ACK || kind == NODE_OFFSET || kind == NODE_GROUP_CONFIG ||
-	       kind == NODE_GROUP_KAFKA;
+	       kind == NODE_ACK || kind == NODE_OFFSET || kind == NODE_GROUP_CONFIG;
 }
 
 int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
@@ -34,8 +32,6 @@ int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, 
 		return be_group_text(fs->host, BE_TEXT_GROUP_STATE, w->group, c, out, why);
 	case NODE_LAG:
 		return be_group_text(fs->host, BE_TEXT_GROUP_LAG, w->group, c, out, why);
-	case NODE_GROUP_KAFKA:
-		return be_group_text(fs->host, BE_TEXT_GROUP_KAFKA_OFFSETS, w->group, c, out, why);
 	case NODE_GROUP_LIST:
 		group_list_parse_name(w->node->name, &topic);
 		return be_group_list(fs->host, w->group, topic, c, out, why);
@@ -61,8 +57,6 @@ static enum be_group_file file_of(enum node_kind kind)
 		return BE_GROUP_ACK;
 	case NODE_OFFSET:
 		return BE_GROUP_OFFSET;
-	case NODE_GROUP_KAFKA:
-		return BE_GROUP_KAFKA;
 	default:
 		PRE(kind == NODE_COMMIT);
 		return BE_GROUP_COMMIT;

@@ -6,7 +6,6 @@
  *   groups/G/offsets/T/P        listed where something is committed; every topic and partition
  *                               resolves
  *   groups/G/members/ID         and `self`, the caller's own, which is not listed
- *   groups/G/kafka-*            not listed; see lib/protocol/group_file.h
  *   groups/G/list[@T]           not listed; see lib/protocol/group_list.h
  */
 #include "fusefs/groups/group.h"
@@ -17,7 +16,6 @@
 #include "fusefs/listing.h"
 #include "fusefs/session.h"
 #include "lib/base/name.h"
-#include "lib/protocol/group_file.h"
 #include "lib/protocol/group_list.h"
 
 #include <errno.h>
@@ -35,10 +33,6 @@ static const struct fixed_name names[] = {
 static const struct fixed_name queue_names[] = {
 	{ "ack", NODE_ACK, false },
 	{ "receive", NODE_RECEIVE, false },
-};
-
-static const struct fixed_name kafka_names[] = {
-	{ GROUP_FILE_OFFSETS, NODE_GROUP_KAFKA, false },
 };
 
 /* The group's bits on its files: r to consume, w to commit. config is the owner's to write. */
@@ -179,9 +173,7 @@ int group_look_up(struct fs *fs, struct fs_req *req, const struct where *dir, co
 		if (r == -ENOENT)
 			r = ops_find_fixed(fs, dir, queue_names, ARRAY_CNT(queue_names), name,
 					   ret_id);
-		return r != -ENOENT ? r
-				    : ops_find_fixed(fs, dir, kafka_names, ARRAY_CNT(kafka_names),
-						     name, ret_id);
+		return r;
 	case NODE_STREAMS:
 		return find_stream(fs, dir, name, ret_id);
 	case NODE_OFFSETS:

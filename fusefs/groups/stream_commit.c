@@ -12,7 +12,7 @@ void stream_begin_read(struct file_read *rd)
 			"read ahead: use TOPIC@peek to look at the backlog, `topicfs work` "
 			"to run a command for each record, or TOPIC@commit=next-read (also a group "
 			"setting) if the program processes all records before it "
-			"reads again, as `topicfs work` and thin mounts of 0.4.0 do");
+			"reads again");
 	else
 		consume_read(rd);
 }

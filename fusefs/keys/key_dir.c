@@ -42,7 +42,7 @@ static off_t page_pos(uint32_t slot)
 
 uint64_t key_dir_id(const struct key_dirs *all, uint64_t topic, struct word path)
 {
-	/* Release 0.4.0 cannot parse a prefix. After a downgrade, another ID makes it skip one. */
+	/* The kernel keeps these IDs across an upgrade, so their computation must not change. */
 	const bool has_prefix =
 		path.len > 1 && *path.text == '%' &&
 		(path.text[path.len - 1] == '%' || memmem(path.text, path.len, "%/", 2));

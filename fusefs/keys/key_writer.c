@@ -393,18 +393,13 @@ static void writer_release(struct fs *fs, struct handle *h)
 
 /* ---- Opening ---- */
 
-int key_writer_check_open(const struct fs *fs, const struct where *w, int flags,
-			  const char **ret_why)
+int key_writer_check_open(const struct where *w, int flags, const char **ret_why)
 {
 	if (view_is_json(w->node->view.format))
 		*ret_why = "write the value to value or value.msg, or append a whole record to "
 			   "keys/KEY/all.json";
 	else if (flags & O_APPEND || (!(flags & O_TRUNC) && w->node->value.size))
 		*ret_why = "a value can only be replaced as a whole: use > or O_TRUNC, or append "
-			   "to keys/KEY/all";
-	/* After a downgrade, release 0.4.0 would store each write to the open file as a record. */
-	else if (!be_requires_append(fs->host))
-		*ret_why = "a value is writable once the upgrade is finalized; until then, append "
 			   "to keys/KEY/all";
 	else
 		return 0;

@@ -14,8 +14,7 @@ static inline bool is_key_writer(const struct handle *h)
 }
 
 /* Rejects the flags with which a program would expect the old value to stay. */
-MUST_CHECK int key_writer_check_open(const struct fs *fs, const struct where *w, int flags,
-				     const char **ret_why);
+MUST_CHECK int key_writer_check_open(const struct where *w, int flags, const char **ret_why);
 /* Handles ftruncate(). Returns false if it has rejected the request. */
 MUST_CHECK bool key_writer_truncate(struct fs_req *req, struct handle *h, uint64_t len);
 /* Makes sure that the file stores nothing more, and gives the cause in `errors`. The cause is NULL

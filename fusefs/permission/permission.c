@@ -4,7 +4,6 @@
 #include "fusefs/forward/guest.h"
 #include "fusefs/session.h"
 #include "fusefs/trash.h"
-#include "lib/protocol/group_file.h"
 
 #include <fcntl.h>
 #include <linux/capability.h>
@@ -154,11 +153,6 @@ static void choose_write(struct check *k)
 	    !acl_is_allowed(judge(k, &t->on, t->write, MAY_WRITE)) &&
 	    acl_is_allowed(judge(k, &t->on, ACL_ALTER, MAY_WRITE)))
 		t->write = ACL_ALTER;
-	/* `delete` permits deleting offsets. See permission_check_group_change(). */
-	if (k->w.kind == NODE_GROUP_KAFKA && k->caller.uid &&
-	    !acl_is_allowed(judge(k, &t->on, t->write, MAY_WRITE)) &&
-	    judge(k, &t->on, ACL_DELETE, MAY_WRITE) == ACL_ALLOWED_BY_RULE)
-		t->write = ACL_DELETE;
 }
 
 static void require_open(struct check *k, uint32_t flags)
@@ -220,23 +214,6 @@ int permission_recheck(struct fs_req *req, struct handle *h, struct be_why *why)
 		return permission_recheck_on(req, h, &k.target.on, op_of(&k, h), why);
 	h->access_generation = fs->access_generation;
 	return 0;
-}
-
-int permission_check_group_change(struct fs_req *req, struct handle *h, uint8_t kind,
-				  struct be_why *why)
-{
-	struct check k;
-
-	PRE(h->kind == NODE_GROUP_KAFKA);
-	fs_caller(req, &k.caller);
-	if (!begin_handle(&k, req->fs, h))
-		return 0;
-	if (kind != GROUP_CHANGE_DELETE)
-		return permission_recheck_on(req, h, &k.target.on, ACL_READ, why);
-	require(&k, &k.target.on, ACL_DELETE, MAY_WRITE);
-	if (k.err)
-		*why = k.why;
-	return k.err;
 }
 
 /* ---- Attributes ---- */

@@ -35,12 +35,6 @@ static inline bool permission_is_due(const struct fs *fs, const struct handle *h
  * access, or if the allow rule that it depended on is gone. chmod has no such effect. */
 MUST_CHECK int permission_recheck(struct fs_req *req, struct handle *h, struct be_why *why);
 
-/* Checks a write to a file of lib/protocol/group_file.h, which `read` or `delete` on the group can
- * open. Either one permits deleting offsets, unless `delete` is denied. Other changes need `read`.
- */
-MUST_CHECK int permission_check_group_change(struct fs_req *req, struct handle *h, uint8_t kind,
-					     struct be_why *why);
-
 /* ---- recheck.c ---- */
 
 /* Whether the mode gives others a bit in `want` that allow.everyone.if.no.acl.found=false or

@@ -59,7 +59,7 @@ struct relay_line {
 	uint64_t left_cnt; /* for a conditional writer, which skips no lines: appended_cnt */
 	uint32_t minds, again_cnt; /* this and the following fields mirror struct refused */
 	int32_t err;
-	struct write_marks marks; /* zeros in release 0.4.0, which has padding here */
+	struct write_marks marks;
 	uint64_t len, begin_len, hash, begin_hash, refused_cnt, all_len;
 	char tail[RELAY_LINE_LEN];
 };

@@ -21,8 +21,8 @@ void roaming_file_prepare(struct client *c)
 	struct roaming_open o;
 	struct where w;
 
-	if (!roaming_get_open(&c->q, &o) || !be_allows_roaming(c->fs->host) ||
-	    !node_find(c->fs, c->node.id, &w) || (w.kind != NODE_STREAM && w.kind != NODE_JOIN))
+	if (!roaming_get_open(&c->q, &o) || !node_find(c->fs, c->node.id, &w) ||
+	    (w.kind != NODE_STREAM && w.kind != NODE_JOIN))
 		return;
 	member_put_opening(&c->opening,
 			   &(struct member_opening){ .pos = o.progress.pos,

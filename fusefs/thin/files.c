@@ -414,10 +414,7 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 		     struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_len,
 		     size_t out_len)
 {
-	if (cmd == FILES_IOCTL_TID)
-		fuse_reply_ioctl(req, fuse_req_ctx(req)->pid, NULL, 0);
-	else
-		fuse_reply_err(req, ENOTTY);
+	fuse_reply_err(req, ENOTTY);
 }
 
 void tm_files_set_ops(struct fuse_lowlevel_ops *ops)

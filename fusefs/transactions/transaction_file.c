@@ -166,31 +166,27 @@ static bool is_begin_option(const char *option, long long *timeout_ms)
 	int64_t ms;
 	char rest;
 
-	if (!*timeout_ms && !strncmp(option, name, strlen(name)) &&
-	    !duration_parse(option + strlen(name), &ms)) {
+	if (!strncmp(option, name, strlen(name)) && !duration_parse(option + strlen(name), &ms)) {
 		*timeout_ms = ms;
 		return ms > 0;
 	}
-	/* Every transaction is strict, but programs for release 0.4.0 ask for that. */
-	return !strcmp(option, "strict") ||
-	       (!*timeout_ms && sscanf(option, "timeout.ms=%18lld%c", timeout_ms, &rest) == 1 &&
-		*timeout_ms > 0);
+	return sscanf(option, "timeout.ms=%18lld%c", timeout_ms, &rest) == 1 && *timeout_ms > 0;
 }
 
 static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_timeout_ms,
 		 struct be_why *why)
 {
 	static const char *const words[] = { "begin", "commit", "abort" };
-	char text[80], word[16], options[2][64], rest;
+	char text[80], word[16], option[64], rest;
 	long long ms = 0;
 	int n = -1;
 
 	if (len < sizeof(text)) {
 		memcpy(text, data, len);
 		text[len] = '\0';
-		n = sscanf(text, "%15s %63s %63s %c", word, options[0], options[1], &rest);
+		n = sscanf(text, "%15s %63s %c", word, option, &rest);
 	}
-	while ((n == 2 || n == 3) && !strcmp(word, "begin") && is_begin_option(options[n - 2], &ms))
+	if (n == 2 && !strcmp(word, "begin") && is_begin_option(option, &ms))
 		n--;
 	for (unsigned i = 0; n == 1 && i < ARRAY_CNT(words); i++) {
 		if (strcmp(word, words[i]) != 0)

@@ -1,10 +1,7 @@
 #include "fusefs/write/append_only.h"
 
-#include "daemon/core/backend/backend_topics.h"
 #include "daemon/core/callers/caller.h"
 #include "fusefs/read/text.h"
-#include "fusefs/session.h"
-#include "lib/protocol/stream.h"
 #include "replication/part_keys.h"
 
 /* Whether a read of this name returns what was written to it before. */
@@ -89,33 +86,13 @@ static bool stops_rewrite(struct fs_req *req, const struct where *w)
 	return err;
 }
 
-static bool is_gateway(const struct streams *streams, int32_t tgid)
-{
-	LIST_FOREACH(pos, &streams->all) {
-		const struct socket_stream *s = LIST_ENTRY(pos, struct socket_stream, link);
-
-		if (s->service == &streams->services[SOCKET_REPORTS] && s->pid == tgid)
-			return true;
-	}
-	return false;
-}
-
-/*
- * The gateways and commands of release 0.4.0 append without O_APPEND, but never truncate. A gateway
- * often runs for longer than the upgrade takes, and is recognized by its connection for reports.
- * A thin mount that reopens a file has passed the check before.
- */
+/* A thin mount that reopens a file has passed the check before. The other clients of the socket
+ * and other brokers only append. */
 static bool may_omit_append(struct fs_req *req)
 {
-	const struct fs *fs = req->fs;
-	const int32_t tid = req->caller.pid;
-	const struct thin_request *thin = caller_thin_mount(tid);
+	const struct thin_request *thin = caller_thin_mount(req->caller.pid);
 
-	if (!be_requires_append(fs->host))
-		return true;
-	if (thin)
-		return thin->op == THIN_REOPEN;
-	return !fs_is_kernels(req) || is_gateway(fs->be.streams, session_tgid(tid));
+	return thin ? thin->op == THIN_REOPEN : !fs_is_kernels(req);
 }
 
 bool append_only_stops_open(struct fs_req *req, const struct where *w, struct handle *h, int flags)

@@ -194,12 +194,8 @@ int held_line_resume(struct fs *fs, struct handle *h)
 	int r;
 
 	h->opener = h->tgid;
-	if (!h->can_write || (syntax_of(h) == LINE_NONE && !is_conditional(h)) ||
-	    !relay_held_find(fs, h, &saved))
+	if (!h->can_write || syntax_of(h) == LINE_NONE || !relay_held_find(fs, h, &saved))
 		return 0;
-	/* Release 0.4.0 held the start of a conditional record, whose rest must not be stored. */
-	if (is_conditional(h))
-		return saved.len || saved.state.is_torn ? -ECONNABORTED : 0;
 	l = get_line(fs, h);
 	if (!l)
 		return -ENOMEM;
@@ -464,15 +460,6 @@ static void split_write(struct held_line *l, struct file_write wr)
 		finish(l, 0);
 }
 
-/* The HTTP gateway of release 0.4.0 writes `reassign` without a newline. It needs the result, which
- * close() cannot give if the gateway is hidden or its other threads have the file open. */
-static bool is_gateway_reassign(const struct handle *h, const struct file_write *wr)
-{
-	return h->kind == NODE_CONTROL && !h->is_thin && !line_of(h) && !wr->off && !h->can_read &&
-	       !h->is_truncated && !(wr->flags & O_APPEND) &&
-	       line_is_reassignment((struct word){ wr->data, wr->len });
-}
-
 bool held_line_write(struct fs_req *req, struct handle *h, const struct file_write *wr)
 {
 	const struct fs_who *who = &req->caller;
@@ -480,8 +467,7 @@ bool held_line_write(struct fs_req *req, struct handle *h, const struct file_wri
 	struct fs *fs = req->fs;
 	struct held_line *l;
 
-	if (!can_hold(req, h) || !wr->len || is_gateway_reassign(h, wr) ||
-	    (!line_of(h) && wr->data[wr->len - 1] == '\n'))
+	if (!can_hold(req, h) || !wr->len || (!line_of(h) && wr->data[wr->len - 1] == '\n'))
 		return false;
 	/* ops_write() rejects these writes. */
 	if (h->mode == READ_LOST || handle_is_gone(h) || fs->ends ||

@@ -146,18 +146,6 @@ bool line_starts_with_verb(enum line_syntax syntax, struct word data)
 	return false;
 }
 
-bool line_is_reassignment(struct word data)
-{
-	struct word nodes;
-
-	if (!word_is(take_word(&data), "reassign") || !take_word(&data).len ||
-	    !is_number(take_word(&data)))
-		return false;
-	nodes = take_word(&data);
-	return nodes.len && !data.len && span(nodes, DIGITS ",") == nodes.len &&
-	       nodes.text[nodes.len - 1] != ',';
-}
-
 static bool starts_with_position(struct word line)
 {
 	struct word topic, partition;

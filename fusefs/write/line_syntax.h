@@ -26,8 +26,6 @@ bool line_is_blank(struct word line);
 bool line_is_incomplete(enum line_syntax syntax, struct word line);
 /* Whether the data starts with a verb of that file and a space. */
 bool line_starts_with_verb(enum line_syntax syntax, struct word data);
-/* Whether the data is exactly `reassign TOPIC PARTITION NODE[,NODE]...`. */
-bool line_is_reassignment(struct word data);
 /* Whether `held` is a whole command after all, because `next` starts with another one. */
 bool line_is_followed(enum line_syntax syntax, struct word held, struct word next);
 

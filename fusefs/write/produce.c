@@ -644,7 +644,7 @@ void produce_flush(struct fs *fs, struct fs_req *req, struct handle *h)
 {
 	struct be_why why = { 0 };
 	int r = produce_check(fs, h, &why);
-	int err = -handle_errno(fs, h, r) ?: h->marks.fails_close ? EBADMSG : 0;
+	int err = -handle_errno(h, r) ?: h->marks.fails_close ? EBADMSG : 0;
 
 	if (!err && close_sync_is_due(req, h))
 		write_and_wait(fs, req, h, NULL, 0, CALL_CLOSE, PART_STABLE);

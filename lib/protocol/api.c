@@ -76,54 +76,40 @@ static const struct api apis[] = {
 /* It is advertised only to topicfs-mirror. Kafka's tools would list it as unknown. */
 static const struct api peer_api = { API_MIRROR_PEER, 0, 0, NEVER, true };
 
-/* Kafka's features that concern clients. Their epoch is 1 once the gateways are new, and 0 before.
- */
+/* Kafka's features that concern clients. */
 static const struct feature {
 	const char *name;
-	int16_t levels[2]; /* by epoch */
+	int16_t level;
 } features[] = {
-	{ "group.version", { 1, 1 } },	     /* group.protocol=consumer */
-	{ "share.version", { 1, 1 } },	     /* share groups */
-	{ "transaction.version", { 0, 2 } }, /* an epoch for each transaction */
+	{ "group.version", 1 },	      /* group.protocol=consumer */
+	{ "share.version", 1 },	      /* share groups */
+	{ "transaction.version", 2 }, /* an epoch for each transaction */
 };
 
-int api_feature_level(struct word name, bool has_new_gateways)
+int api_feature_level(struct word name)
 {
 	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++)
 		if (word_is(name, f->name))
-			return f->levels[has_new_gateways];
+			return f->level;
 	return -1;
 }
 
 enum { TAG_SUPPORTED, TAG_EPOCH, TAG_FINALIZED };
 
-/* Before version 4, clients reject a level of 0. A feature at that level is never finalized. */
-static bool is_listed(const struct call *q, int tag, int16_t level)
-{
-	return level || (tag == TAG_SUPPORTED && q->version >= 4);
-}
-
-static void put_features(struct call *q, int tag, int epoch)
+static void put_features(struct call *q, int tag)
 {
 	size_t len = 1;
-	int32_t cnt = 0;
 
 	/* Each length is a varint of one byte. */
-	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++) {
-		if (!is_listed(q, tag, f->levels[epoch]))
-			continue;
-		cnt++;
+	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++)
 		len += 1 + strlen(f->name) + 2 * sizeof(int16_t) + 1;
-	}
 	out_varint(q, (uint64_t)tag);
 	out_varint(q, len);
-	out_cnt(q, cnt);
+	out_cnt(q, ARRAY_CNT(features));
 	for (const struct feature *f = features; f < features + ARRAY_CNT(features); f++) {
-		if (!is_listed(q, tag, f->levels[epoch]))
-			continue;
 		out_str(q, f->name);
-		out_i16(q, f->levels[epoch]); /* the lowest and the highest level */
-		out_i16(q, f->levels[tag == TAG_SUPPORTED ? 1 : epoch]);
+		out_i16(q, f->level); /* the lowest and the highest level */
+		out_i16(q, f->level);
 		out_tags(q);
 	}
 }
@@ -159,7 +145,7 @@ static bool is_misrouted(const struct call *q, uint64_t cluster)
 	return !copy.in.err && expected.text && api_cluster_hash(expected) != cluster;
 }
 
-void api_put_versions(struct call *q, bool has_new_gateways, uint64_t cluster)
+void api_put_versions(struct call *q, uint64_t cluster)
 {
 	size_t cnt = ARRAY_CNT(apis) + is_from_mirror(q);
 	int error = ERROR_NONE;
@@ -186,11 +172,11 @@ void api_put_versions(struct call *q, bool has_new_gateways, uint64_t cluster)
 	if (!q->is_flexible)
 		return;
 	out_varint(q, 3); /* tagged fields */
-	put_features(q, TAG_SUPPORTED, has_new_gateways);
+	put_features(q, TAG_SUPPORTED);
 	out_varint(q, TAG_EPOCH);
 	out_varint(q, sizeof(int64_t));
-	out_i64(q, has_new_gateways);
-	put_features(q, TAG_FINALIZED, has_new_gateways);
+	out_i64(q, 1);
+	put_features(q, TAG_FINALIZED);
 }
 
 bool api_is_from_member(int16_t key)

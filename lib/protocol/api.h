@@ -97,8 +97,8 @@ bool api_is_about_groups(int16_t key);
 uint64_t api_cluster_hash(struct word id);
 /* Writes the body of the ApiVersions response, with an error if the client expects another cluster.
  * `cluster` is 0 if the ID is unknown. */
-void api_put_versions(struct call *q, bool has_new_gateways, uint64_t cluster);
+void api_put_versions(struct call *q, uint64_t cluster);
 /* The level of one of Kafka's features, or -1 if topicfs does not have it. */
-int api_feature_level(struct word name, bool has_new_gateways);
+int api_feature_level(struct word name);
 
 #endif

@@ -59,14 +59,8 @@
  */
 #define FILES_STILL_OPEN 1U
 /* A FILES_WRITE with a `size` also reads up to `size` bytes of the file's acknowledgments, so that
- * no reload can come between the two. The response has this `mode` if it has done so. Brokers of
- * 0.4.0 only write. */
+ * no reload can come between the two. The response has this `mode` if it has done so. */
 #define FILES_HAS_READ 2U
-
-/* An ioctl on any file of a mount. It returns the caller's thread ID as /errors shows it, which is
- * 0 if the caller is outside the broker's PID namespace. Only release 0.4.0's gateways and commands
- * use it. */
-#define FILES_IOCTL_TID _IO(0xe7, 0x54)
 
 /* Each comment lists the fields that the request uses, and then those of the response. */
 enum files_op {
@@ -77,8 +71,8 @@ enum files_op {
 	FILES_GET,
 	FILES_PUT,  /* opens, writes and closes: path, flags, mode, data -> value, bytes written */
 	FILES_LIST, /* path -> data, the names except "." and "..", each followed by a NUL */
-	/* path -> mode, uid, gid, the size as value; data: i64 mtime in ms, and since release 0.4.0
-	 * the u64 inode number */
+	/* path -> mode, uid, gid, the size as value; data: i64 mtime in ms, and the u64 inode
+	   number */
 	FILES_STAT,
 	FILES_ACCESS, /* path, mode */
 	FILES_MKDIR,  /* path, mode */

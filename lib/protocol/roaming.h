@@ -9,8 +9,7 @@
  * can carry an opaque *state*, which the client sends with the next open.
  *
  * The open is a FILES_OPEN (files.h) with the size FILES_ROAMING, the halves of the key as `uid`
- * and `gid`, and the turn as `pos`. Brokers of 0.4.0 ignore these fields, but reject data. So the
- * open has data only after a response with FILES_ROAMS:
+ * and `gid`, and the turn as `pos`. It has data only after a response with FILES_ROAMS:
  *
  *	u64 position, u32 reader, u8 is_torn, state
  */

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #define MAGIC 0x5446534b /* "TFSK" */
-/* A flag in the umask. Gateways of 0.4.0 also set 0x2000, which is ignored. */
+/* A flag in the umask. */
 #define UMASK_ANONYMOUS 0x4000U
 #define VERSION 1
 

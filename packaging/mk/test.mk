@@ -135,8 +135,8 @@ setup-containers: setup-test
 
 # The release that a cluster is upgraded from, built from this repository's history. It is not
 # optimized, which takes a third of the time. Its programs are cached for all clones.
-RELEASES := build/release/47e0a9ce/build/topicfs
-RELEASE_CFLAGS := -std=gnu17 -fno-strict-aliasing -w
+RELEASES := build/release/4d202322/build/topicfs
+RELEASE_CFLAGS := -std=gnu23 -fno-strict-aliasing -w
 release_key = $(shell (gcc -v; cat /etc/os-release; echo $(RELEASE_CFLAGS)) 2>&1 | md5sum | \
 	head -c8)
 release_cache = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/topicfs/release-$*-$(release_key).tar
@@ -223,7 +223,7 @@ case-tools: $(REGISTRY)
 case-tools: $(if $(findstring thin,$(CASE)),$(NGINX))
 case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
 case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
-case-tools: $(if $(call case_names,47e0a9ce),$(RELEASES))
+case-tools: $(if $(call case_names,4d202322),$(RELEASES))
 case-tools: $(if $(findstring languages,$(CASE)),setup-languages)
 case-tools: $(if $(call case_names,uutils),$(UUTILS))
 case-tools: $(if $(CASE),,slow-tools)

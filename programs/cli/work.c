@@ -13,9 +13,7 @@
  * lease. The worker resumes it at once, even during a job, and repeats an unanswered
  * acknowledgment.
  *
- * Before an upgrade from 0.4.0 is finalized, a stream ends when its broker restarts. Its lease then
- * gets a duration, so the main thread renews it until the job has ended. With --renew, that thread
- * renews the lease of every running job.
+ * With --renew, the main thread renews the lease of every running job.
  */
 #include "daemon/config/commands.h"
 #include "programs/cli/child.h"
@@ -55,7 +53,6 @@ struct work {
 	sigset_t signals;
 	atomic_bool is_stopped, has_failed, has_lost_jobs;
 	atomic_uint running_cnt, unacknowledged_cnt; /* of jobs; the second includes the first */
-	bool renews;				     /* --renew, or the queue sets no lease.ms */
 	int renew_ms;
 	bool is_queue;
 };
@@ -73,7 +70,7 @@ struct worker {
 	struct retry retry;
 	struct outage outage;
 	char reason[REASON_LEN]; /* why the last job has failed */
-	pthread_mutex_t lock;	 /* guards `renewal`, and the connection of `stream` */
+	pthread_mutex_t lock;	 /* guards `renewal` */
 	struct buf renewal;	 /* the line for `ack`; empty unless a job is running */
 };
 
@@ -108,11 +105,8 @@ static bool must_resume(const struct worker *w)
 
 static bool resume(struct worker *w, struct refusal *r)
 {
-	bool good;
+	const bool good = mount_stream_resume(w->stream, r);
 
-	pthread_mutex_lock(&w->lock);
-	good = mount_stream_resume(w->stream, r);
-	pthread_mutex_unlock(&w->lock);
 	if (good)
 		w->outage = (struct outage){ 0 };
 	return good;
@@ -227,7 +221,7 @@ static void renew(struct worker *w)
 	struct refusal r = { 0 };
 
 	pthread_mutex_lock(&w->lock);
-	if (w->renewal.len && (w->work->options->renews || mount_file_has_ended(w->stream)))
+	if (w->renewal.len)
 		mount_write(&w->work->mount, &w->renewal, &r, "groups/%s/ack",
 			    w->work->options->group);
 	if (r.err == ESTALE)
@@ -519,8 +513,6 @@ static bool check_group(struct work *all, struct refusal *r)
 		good = refuse(r, EROFS, "%s is mounted read-only, so no job could be acknowledged",
 			      all->mount.dir);
 	good = good && child_can_run(o->argv[0], r);
-	all->renews = all->is_queue && !word_uint(text_setting(&config, "lease.ms"));
-	all->renews |= o->renews;
 	buf_fini(&config);
 	return good &&
 	       (mount_permits(&all->mount, R_OK, r, "topics/%s/all", o->topic) ||
@@ -562,9 +554,9 @@ static void supervise(struct work *all, struct worker *workers, uint32_t worker_
 	for (uint64_t cnt = worker_cnt; cnt;) {
 		if (all->options->renews)
 			update_renew_interval(all);
-		if (poll(&p, 1, all->renews ? all->renew_ms : -1) < 0)
+		if (poll(&p, 1, all->options->renews ? all->renew_ms : -1) < 0)
 			continue;
-		for (uint32_t i = 0; all->renews && i < worker_cnt; i++)
+		for (uint32_t i = 0; all->options->renews && i < worker_cnt; i++)
 			renew(&workers[i]);
 		if (p.revents && !eventfd_read(all->ended_fd, &ended))
 			cnt -= ended;

@@ -290,7 +290,7 @@ bool mount_stat(const struct mount *m, struct mount_attr *ret, struct refusal *r
 
 	FORMAT_PATH(name, path);
 	good = call_path(m, name, (struct files_request){ .op = FILES_STAT }, &data, r);
-	ret->modified_ms = data.len >= 8 ? (int64_t)le64_load(data.data) : 0;
+	ret->modified_ms = data.len >= 16 ? (int64_t)le64_load(data.data) : 0;
 	ret->inode = data.len >= 16 ? le64_load(data.data + 8) : 0;
 	buf_fini(&data);
 	return good;

@@ -34,8 +34,8 @@ bool call_topic_change(struct request *q, struct answer *a);
 bool call_topic_delete(struct request *q, struct answer *a);
 /* After a request about a topic has failed: makes the status final if the topic is a mirror. */
 void topic_classify_error(struct request *q);
-/* Gets the topic_instance from the topic's status. It is 0 until the upgrade is finalized. */
-bool topic_read_instance(struct request *q, uint64_t *ret);
+/* Gets the topic_instance if *instance is 0, and otherwise checks it. */
+bool topic_bind_instance(struct request *q, uint64_t *instance);
 /* Fails if the topic's name now belongs to another topic. */
 bool topic_is_instance(struct request *q, uint64_t instance);
 /* The same for the request's topic_instance, if it has one. */

@@ -35,33 +35,7 @@ static bool take_base(struct event_id *id, const char *text, size_t len)
 	return len && strspn(id->base, "earlistTZ0123456789:.+-") == len && !strstr(id->base, "..");
 }
 
-/* ---- The text of release 0.4.0 ---- */
-
-static void put_entry(const struct event_id *id, bool is_first, uint32_t partition, int64_t offset,
-		      struct buf *out)
-{
-	if (!is_first)
-		buf_put_u8(out, ',');
-	else if (has_check(id))
-		buf_printf(out, "%u:%llu,", partition,
-			   CHECK_MARK | (uint64_t)id->check << EVENT_CHECKSUM_BITS | id->checksum);
-	buf_printf(out, "%u:%lld", partition, (long long)offset);
-}
-
-static void encode_text(const struct event_id *id, struct buf *out)
-{
-	uint32_t cnt = 0;
-
-	if (id->is_all)
-		buf_printf(out, "%s;", id->base);
-	for (uint32_t i = 0; i < id->next.cnt; i++)
-		if (id->next.next[i] >= 0)
-			put_entry(id, !cnt++, i, id->next.next[i], out);
-	if (!cnt && !id->is_all)
-		put_entry(id, true, id->partition, 0, out);
-	else if (!cnt && has_check(id))
-		put_entry(id, true, SPARE_PARTITION, 0, out);
-}
+/* ---- The text of releases up to 0.4.0, which clients may have stored ---- */
 
 /* Parses a number that is followed by `end` or ends the string. Returns the rest of the string, or
  * NULL on error. */
@@ -186,10 +160,6 @@ void event_id_encode(const struct event_id *id, struct buf *out)
 {
 	struct writer w = { .out = out };
 
-	if (!id->instance) {
-		encode_text(id, out);
-		return;
-	}
 	buf_printf(out, "%0*llx~%s~", INSTANCE_DIGITS, (unsigned long long)id->instance,
 		   id->is_all ? id->base : "");
 	put_bits(&w, has_check(id), 1);

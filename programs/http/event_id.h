@@ -17,8 +17,8 @@
  *
  * "Code K" is the exponential Golomb code of order K. A difference is in zigzag form.
  *
- * Releases up to 0.4.0 have a text without the topic's identity. A gateway always accepts it, and
- * writes it until the cluster's upgrade is finalized:
+ * Releases up to 0.4.0 have a text without the topic's identity. Clients may have stored such an
+ * ID, so a gateway accepts it:
  *
  *	5:101                  partition 5 at offset 101
  *	t1770028200123;0:17    partition 0 at offset 17, and all others from that time
@@ -41,7 +41,7 @@ enum event_check {
 };
 
 struct event_id {
-	uint64_t instance; /* 0: the ID has the syntax of release 0.4.0 */
+	uint64_t instance; /* 0 after decoding the older text; set it before encoding */
 	bool is_all;	   /* the stream has all partitions */
 	char base[80];
 	struct offsets next; /* owned */

@@ -266,8 +266,7 @@ static bool start_at_id(struct request *q, const struct follow_query *query, str
 	if (!event_id_decode(id, &s->id))
 		return refuse_http(&q->refusal, 400,
 				   "invalid Last-Event-ID; send an ID from this stream");
-	if (!(s->id.instance ? topic_is_instance(q, s->id.instance)
-			     : topic_read_instance(q, &s->id.instance)))
+	if (!topic_bind_instance(q, &s->id.instance))
 		return false;
 	if (s->id.check == CHECK_REPEAT)
 		return start_again(q, query, s);
@@ -392,7 +391,7 @@ static bool start_at_position(struct request *q, const struct follow_query *quer
 	int64_t age_ms = 0;
 	bool is_age = *from == '-' && !duration_parse(from + 1, &age_ms);
 
-	if (!topic_read_instance(q, &s->id.instance))
+	if (!topic_bind_instance(q, &s->id.instance))
 		return false;
 	/* "latest", an age and -N would mean something else on resume, so they become times. For
 	 * -N, the first record supplies the time. */
@@ -428,7 +427,7 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 	a->type = "text/event-stream";
 	/* The topic may have been replaced before its files were opened. */
 	if (s && (id && *id ? start_at_id(q, query, s, id) : start_at_position(q, query, s)) &&
-	    (!s->id.instance || topic_is_instance(q, s->id.instance)))
+	    topic_is_instance(q, s->id.instance))
 		a->stream = s;
 	else
 		follow_free(s);

@@ -246,7 +246,7 @@ static bool find_position(struct stream *s)
 
 static bool join(struct stream *s)
 {
-	if (!s->may_share || !s->id.instance || !(s->tail.stream.file || find_position(s)) ||
+	if (!s->may_share || !(s->tail.stream.file || find_position(s)) ||
 	    !subscriber_join(&s->subscriber, s->q->http->broadcasts, &s->source, &s->tail.next))
 		return false;
 	stream_close_files(s);

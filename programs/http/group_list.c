@@ -6,8 +6,8 @@
  * earlier file has covered. That takes one read per broker. If a shard moves meanwhile, its groups
  * are not missed, and sorting removes their duplicates.
  *
- * If that fails, the gateway reads the files of each group. That is necessary with a broker of
- * 0.4.0, or if one of the named groups is quarantined or has just been deleted.
+ * If that fails, the gateway reads the files of each group. That is necessary if one of the
+ * named groups is quarantined or has just been deleted.
  */
 #include "programs/client/text.h"
 #include "programs/http/calls.h"

@@ -45,17 +45,10 @@ void topic_classify_error(struct request *q)
 	buf_fini(&status);
 }
 
-bool topic_read_instance(struct request *q, uint64_t *ret)
+bool topic_bind_instance(struct request *q, uint64_t *instance)
 {
-	struct buf status = { 0 };
-	char text[INSTANCE_DIGITS + 1] = "";
-	bool good = mount_read(&q->http->mount, &status, &q->refusal, "topics/%s/status", q->name);
-	struct word value = text_status_value(text_first_line(&status), "topic_instance");
-
-	snprintf(text, sizeof(text), "%.*s", (int)value.len, value.text);
-	*ret = strtoull(text, NULL, 16);
-	buf_fini(&status);
-	return good;
+	return *instance ? topic_is_instance(q, *instance)
+			 : mount_topic_instance(&q->http->mount, q->name, instance, &q->refusal);
 }
 
 bool topic_is_instance(struct request *q, uint64_t instance)

@@ -274,7 +274,7 @@ static bool take_id(struct request *q, struct stream *s, const char *id)
 	    (strcmp(s->id.base, BASE_OF_VALUES) != 0 && strcmp(s->id.base, BASE_OF_CHANGES) != 0))
 		return refuse_http(&q->refusal, 400,
 				   "invalid Last-Event-ID; send an ID from this stream");
-	return !s->id.instance || topic_is_instance(q, s->id.instance);
+	return true;
 }
 
 static bool open_at_id(struct request *q, struct stream *s, const char *at)
@@ -305,7 +305,7 @@ static bool start_events(struct request *q, struct stream *s)
 	s->advance = advance;
 	if (!has_values && strcmp(from, "latest") != 0)
 		return refuse_http(&q->refusal, 400, "from must be earliest or latest");
-	if (id && *id ? !take_id(q, s, id) : !topic_read_instance(q, &s->id.instance))
+	if ((id && *id && !take_id(q, s, id)) || !topic_bind_instance(q, &s->id.instance))
 		return false;
 	if (id && *id)
 		has_values = !strcmp(s->id.base, BASE_OF_VALUES);
@@ -315,7 +315,7 @@ static bool start_events(struct request *q, struct stream *s)
 	put_id(s, has_values ? BASE_OF_VALUES : BASE_OF_CHANGES);
 	buf_put_u8(&s->out, '\n');
 	/* The topic may have been replaced before its files were opened. */
-	return !s->id.instance || topic_is_instance(q, s->id.instance);
+	return topic_is_instance(q, s->id.instance);
 }
 
 /* ---- Endpoints ---- */

@@ -8,7 +8,7 @@ static void call_api_versions(struct call *q)
 {
 	const struct kafka *k = client_of(q)->kafka;
 
-	api_put_versions(q, k->has_new_gateways, k->cluster);
+	api_put_versions(q, k->cluster);
 }
 
 static call_handler *handler_of(const struct call *q)

@@ -26,17 +26,16 @@ struct kafka {
 	struct mount mount;
 	struct listeners listeners;
 	const struct entrance *entrances[LISTENERS_MAX]; /* in the same order */
-	char place[512];	      /* HOST:PORT that identifies this gateway to other gateways */
-	atomic_bool is_placed;	      /* whether `place` may be advertised to clients */
-	atomic_int node;	      /* the broker that this gateway is registered with; 0: none */
-	atomic_bool is_cut_off;	      /* its broker is isolated, and cannot serve the groups */
-	atomic_bool has_new_gateways; /* as metadata_has_new_gateways(), up to a second later */
-	_Atomic uint64_t cluster;     /* api_cluster_hash() of its ID, up to a second later */
-	bool is_denied; /* the broker does not accept this gateway's commands; for nodes_tell() */
-	pthread_mutex_t lock;  /* guards `brokers` */
-	struct buf brokers;    /* cluster/brokers from the last status; empty if there is none */
-	struct users *users;   /* NULL: no logins, so requests run as the process's user */
-	struct logins *logins; /* NULL if `users` is */
+	char place[512];	  /* HOST:PORT that identifies this gateway to other gateways */
+	atomic_bool is_placed;	  /* whether `place` may be advertised to clients */
+	atomic_int node;	  /* the broker that this gateway is registered with; 0: none */
+	atomic_bool is_cut_off;	  /* its broker is isolated, and cannot serve the groups */
+	_Atomic uint64_t cluster; /* api_cluster_hash() of its ID, up to a second later */
+	bool is_denied;		  /* the broker does not accept this gateway's commands */
+	pthread_mutex_t lock;	  /* guards `brokers` */
+	struct buf brokers;	  /* cluster/brokers from the last status; empty if there is none */
+	struct users *users;	  /* NULL: no logins, so requests run as the process's user */
+	struct logins *logins;	  /* NULL if `users` is */
 	struct sessions *sessions;
 	struct route *route;
 	struct budget *budget;

@@ -14,7 +14,7 @@ static struct word place_of(struct word line, bool *ret_is_down)
 	return place;
 }
 
-/* Updates k->cluster and k->has_new_gateways. Returns whether clients must use another broker. A
+/* Updates k->cluster. Returns whether clients must use another broker. A
  * rejoining broker has only the metadata that it saved before it restarted. */
 static bool take_controller(struct kafka *k, struct word line)
 {
@@ -22,22 +22,19 @@ static bool take_controller(struct kafka *k, struct word line)
 		return false;
 	line.len -= line.text[line.len - 1] == '\n';
 	k->cluster = api_cluster_hash(text_value(line, "cluster"));
-	if (word_is(text_value(line, "gateways"), "new"))
-		k->has_new_gateways = true;
 	return word_is(text_value(line, "coordinators"), "unreachable") ||
 	       word_is(text_value(line, "state"), "rejoining");
 }
 
 /* The first clients may connect before the first status arrives. */
-static bool has_new_gateways(struct kafka *k)
+static void read_controller(struct kafka *k)
 {
 	struct refusal r = { 0 };
 	struct buf text = { 0 };
 
-	if (!k->has_new_gateways && mount_read(&k->mount, &text, &r, "cluster/controller"))
+	if (mount_read(&k->mount, &text, &r, "cluster/controller"))
 		take_controller(k, (struct word){ (const char *)text.data, text.len });
 	buf_fini(&text);
-	return k->has_new_gateways;
 }
 
 void nodes_on_status(void *ctx, const struct gateway_status *status, bool is_live)
@@ -116,28 +113,22 @@ static bool is_registered(struct kafka *k)
 	return ret;
 }
 
-/* Writes to cluster/control, and frees the lines. */
-static int control(struct kafka *k, struct buf *lines)
-{
-	struct refusal r = { 0 };
-	int err = buf_err(lines);
-
-	if (!err && !mount_write(&k->mount, lines, &r, "cluster/control"))
-		err = -r.err;
-	buf_fini(lines);
-	k->is_denied |= err == -EACCES || err == -EPERM || err == -EOPNOTSUPP;
-	return err;
-}
-
 static int write_place(struct kafka *k, bool ends)
 {
 	char list[PLACE_LIST_MAX + 1];
+	struct refusal r = { 0 };
 	struct buf lines = { 0 };
+	int err;
 
-	buf_printf(&lines, "kafka %s%s new\n", k->place, ends ? PLACE_ENDED : "");
+	buf_printf(&lines, "kafka %s%s\n", k->place, ends ? PLACE_ENDED : "");
 	if (listeners_print(&k->listeners, list) && *list)
 		buf_printf(&lines, "listeners %s\n", list);
-	return control(k, &lines);
+	err = buf_err(&lines);
+	if (!err && !mount_write(&k->mount, &lines, &r, "cluster/control"))
+		err = -r.err;
+	buf_fini(&lines);
+	k->is_denied |= err == -EACCES || err == -EPERM || err == -EOPNOTSUPP;
+	return err;
 }
 
 static void register_place(struct kafka *k, bool ends)
@@ -162,13 +153,8 @@ static void register_place(struct kafka *k, bool ends)
 
 void nodes_tell(struct kafka *k, bool ends)
 {
-	struct buf line = { 0 };
-
 	if (k->is_placed)
 		register_place(k, ends);
-	if (ends || has_new_gateways(k) || k->is_denied)
-		return;
-	buf_put_str(&line, "features\n");
-	if (!control(k, &line))
-		has_new_gateways(k);
+	if (!ends && !k->cluster)
+		read_controller(k);
 }

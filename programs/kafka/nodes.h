@@ -4,8 +4,7 @@
 
 #include "programs/kafka/call.h"
 
-/* A reporter_callback for the struct kafka. Updates is_cut_off, has_new_gateways, cluster and
- * brokers. */
+/* A reporter_callback for the struct kafka. Updates is_cut_off, cluster and brokers. */
 void nodes_on_status(void *ctx, const struct gateway_status *status, bool is_live);
 /* Whether the last status lists more than one broker. */
 bool nodes_are_several(struct kafka *k);

@@ -401,11 +401,6 @@ static void move_group(struct metadata *md, const struct metadata_cmd *cmd,
 	metadata_free_group(g);
 }
 
-bool metadata_has_new_gateways(const struct metadata *md)
-{
-	return md->has_new_gateways;
-}
-
 enum topic_storage metadata_default_storage(const struct metadata *md)
 {
 	return md->defaults_to_batches ? STORAGE_BATCHES : STORAGE_LINES;

@@ -380,18 +380,13 @@ bool metadata_is_cluster(const struct metadata *md);
 uint32_t metadata_keeper_cnt(const struct metadata *md);
 /* Whether each partition of __consumer_offsets has its own coordinator. This is never undone. */
 bool metadata_is_spread(const struct metadata *md);
-/*
- * Release 0.4.0 derives these three from the age of the cluster, and this one must agree with it
- * until the upgrade is finalized. From SINCE_COMMON_DEFAULTS on, they are the same everywhere.
- */
-/* Whether transaction.version is 2. */
-bool metadata_has_new_gateways(const struct metadata *md);
-/* The defaults of compression.type and storage.format. */
+/* The defaults of compression.type and storage.format. Before SINCE_COMMON_DEFAULTS, as in an old
+ * backup, they depend on the release that created the cluster. */
 enum topic_compression metadata_default_compression(const struct metadata *md);
 enum topic_storage metadata_default_storage(const struct metadata *md);
 /* The cluster's wire version. Only its formats may be written. It never falls. */
 unsigned metadata_version(const struct metadata *md);
-/* Logins are open until an upgrade is finalized. */
+/* Logins are open before SINCE_PRIVATE_LOGINS. */
 enum login_access metadata_login_access(const struct metadata *md);
 const struct upgrade_state *metadata_upgrade(const struct metadata *md);
 /* Why a higher version is rejected. */

@@ -229,7 +229,7 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 	return err ?: c->err;
 }
 
-/* Release 0.4.0 rejects a snapshot that an older version could have expressed. */
+/* Every release rejects a snapshot that an older version could have expressed. */
 static uint32_t version_of(const struct metadata *md)
 {
 	if (metadata_has_erased(md))

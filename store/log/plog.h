@@ -76,7 +76,7 @@ struct plog_config {
 	 */
 	bool is_in_cluster;
 	bool sets_has_batches;	/* in new headers; see struct segment_head */
-	bool may_spool;		/* every release that can open the directory knows `spool` */
+	bool may_spool;		/* false for the metadata log */
 	bool key_index;		/* key.index */
 	uint32_t partition_cnt; /* of the topic, for plog.has_misplaced_key; 0: unknown */
 };

@@ -1,5 +1,5 @@
 fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy.c debt.c \
-	files.c filter.c frame.c group_config.c group_file.c group_record.c headers.c index.c \
+	files.c filter.c frame.c group_config.c group_label.c group_record.c headers.c index.c \
 	journal.c json.c json_text.c kafka_call.c loan.c message.c metadata_cmd.c \
 	metadata_snapshot.c name.c plog.c producer.c queue.c record_wire.c request.c rfc3339.c \
 	acls.c bucket.c compressed.c id_scope.c roster.c schema.c schema_convert.c \

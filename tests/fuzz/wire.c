@@ -109,7 +109,7 @@ static void put(const struct wire_message *m, struct buf *b)
 	}
 }
 
-/* The length without the optional fields at the end, which release 0.4.0 does not send. */
+/* The length without the optional fields at the end. */
 static size_t required_len(const struct wire_message *m)
 {
 	static struct wire_message bare;

@@ -21,7 +21,7 @@
  * and with flag 4 the u64 order, which is not 0.
  *
  * The key of a LABEL has version 2 and only the group id. Its value is u8 version (1) and a label
- * of lib/protocol/group_file.h.
+ * of lib/protocol/group_label.h.
  *
  * The keys of a queue have version 3. That of QUEUE has only the group id, that of LETTERS also a
  * topic id and a partition, and that of CHUNK also its i64 base. queue_record.h has their values.

@@ -12,7 +12,7 @@
 #include "daemon/core/tenure.h"
 #include "lib/base/log.h"
 #include "lib/base/time/backoff.h"
-#include "lib/protocol/group_file.h"
+#include "lib/protocol/group_label.h"
 #include "lib/protocol/lag.h"
 #include "replication/part_cursor.h"
 
@@ -445,9 +445,6 @@ MUST_CHECK int coord_check_loss(struct coordinator *c, struct coord_group *g,
 				struct be_partition *p, int64_t offset, struct be_why *why);
 
 /* coordinator_kafka.c */
-MUST_CHECK int coord_write_kafka(struct coordinator *c, struct coord_group *g,
-				 const struct be_caller *caller, const void *data, size_t len,
-				 struct be_why *why);
 MUST_CHECK int coord_load_label(struct coord_group *g, const struct record *rec);
 
 /* coordinator_roster.c */

@@ -1,6 +1,5 @@
 /*
- * The commits and labels of Kafka clients. coord_write_kafka(), next_entry() and delete_entries()
- * are ONLY FOR AN UPGRADE FROM 0.4.0; see lib/protocol/group_file.h.
+ * The commits and labels of Kafka clients.
  *
  * Kafka stores whatever a client commits, so these commits skip the checks that `commit` makes on
  * offsets and metadata. Whether an offset is past the end of its log is decided here, once, and is
@@ -8,10 +7,7 @@
  */
 #include "daemon/coordinators/groups/coordinator_offset.h"
 
-#include "lib/base/name.h"
-
 #include <errno.h>
-#include <stdio.h>
 
 /* The offsets in one batch. With the longest metadata, they have a quarter of the largest batch. */
 #define BATCH_OFFSETS_MAX 4096U
@@ -43,46 +39,6 @@ int coord_put_kafka_commit(struct coordinator *c, struct coord_group *g, struct 
 }
 
 /* ---- Deleting offsets ---- */
-
-/* Decodes the next entry, and finds its partition. */
-static int next_entry(struct coordinator *c, struct cursor *in, struct group_entry *ret,
-		      struct be_partition **ret_part, struct be_why *why)
-{
-	char name[TOPIC_NAME_MAX + 1];
-	struct be_topic *t;
-
-	if (group_entry_get(in, ret) || topic_name_check_len(ret->topic.text, ret->topic.len))
-		return why_fail(why, -EINVAL, "malformed entry");
-	snprintf(name, sizeof(name), "%.*s", (int)ret->topic.len, ret->topic.text);
-	t = host_topic_find(c->host, name);
-	if (!t || !topic_is_consumable(t) || ret->partition >= t->part_cnt)
-		return why_fail(why, -ESRCH, "no such topic or partition: %s %d", name,
-				(int)ret->partition);
-	*ret_part = t->parts[ret->partition];
-	return 0;
-}
-
-/* With auto.offset.reset=latest, a partition without an entry counts as new and is read from its
- * start. A deleted offset therefore becomes an entry of -1. */
-static int put_deletion(struct coordinator *c, struct coord_group *g,
-			const struct be_caller *caller, struct cursor *in, struct pending *p,
-			struct be_why *why)
-{
-	struct be_partition *part = NULL;
-	struct group_entry e;
-	int r = next_entry(c, in, &e, &part, why);
-
-	if (r)
-		return r;
-	/* EACCES would mean that the group is denied. */
-	if (access_offsets(c, caller, part->topic, &p->checked, why))
-		return -EKEYREJECTED;
-	if (group_wants(g->core, part->topic->name))
-		return why_fail(why, -EBUSY, "a member of the group subscribes to the topic");
-	if (!group_offset_find(g->core, part->topic->id, part->number))
-		return 0;
-	return pending_put(c, g, p, part, -1, NULL);
-}
 
 /* Removes the topic from the group's lag, unless it still has a committed offset. */
 static int drop_if_unused(struct coordinator *c, struct coord_group *g, const struct be_topic *t)
@@ -117,17 +73,6 @@ static int store_changes(struct coordinator *c, struct coord_group *g, struct pe
 	return r || !g->queue ? r : c->hooks->store(g->queue);
 }
 
-static int delete_entries(struct coordinator *c, struct coord_group *g,
-			  const struct be_caller *caller, struct cursor *in, struct be_why *why)
-{
-	struct pending p = { 0 };
-	int r = 0;
-
-	while (!r && cur_left(in))
-		r = put_deletion(c, g, caller, in, &p, why);
-	return store_changes(c, g, &p, true, r, why);
-}
-
 static int apply_changes(struct coordinator *c, struct coord_group *g, bool deletes,
 			 const struct offset_change *v, size_t cnt)
 {
@@ -138,6 +83,8 @@ static int apply_changes(struct coordinator *c, struct coord_group *g, bool dele
 	for (size_t i = 0; !r && i < cnt; i++) {
 		struct be_partition *part = v[i].part;
 
+		/* With auto.offset.reset=latest, a partition without an entry counts as new and is
+		 * read from its start. A deleted offset therefore becomes an entry of -1. */
 		if (part && !deletes)
 			r = coord_put_kafka_commit(c, g, &p, part, &v[i].commit);
 		else if (part && group_offset_find(g->core, part->topic->id, part->number))
@@ -222,22 +169,6 @@ int coordinator_set_label(struct coordinator *c, struct be_group *bg, const stru
 	if (!r)
 		g->label = value;
 	return r;
-}
-
-int coord_write_kafka(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
-		      const void *data, size_t len, struct be_why *why)
-{
-	struct group_label label;
-	struct cursor in;
-	uint8_t kind;
-
-	cur_init(&in, data, len);
-	kind = cur_get_u8(&in);
-	if (kind == GROUP_CHANGE_DELETE)
-		return delete_entries(c, g, caller, &in, why);
-	if (kind != GROUP_CHANGE_LABEL || group_label_get(&in, &label) || cur_left(&in))
-		return why_fail(why, -EINVAL, "this file is for the Kafka gateway; use commit");
-	return coordinator_set_label(c, &g->be, &label);
 }
 
 int coordinator_check_member(struct coordinator *c, struct be_group *bg, struct word words,

@@ -576,7 +576,7 @@ static int wait_for_records(struct coordinator *c, const struct coord_wait *w)
 	struct coord_wait *late;
 
 	if (now_ms - since_ms >= c->host->options->config.request_timeout_ms)
-		return w->file == BE_GROUP_KAFKA ? -EHOSTUNREACH : -EINVAL;
+		return -EINVAL;
 	late = coord_wait_new(&c->rejects, w->g, w->file, &w->caller, w->text, w->len, w->token);
 	if (!late)
 		return -ENOMEM;
@@ -621,9 +621,6 @@ int be_group_write(struct host *host, struct be_group *bg, enum be_group_file fi
 			r = coord_refuse_group(why);
 		else
 			r = write_reject(c, g, caller, text, len, token, why);
-		break;
-	case BE_GROUP_KAFKA:
-		r = coord_write_kafka(c, g, caller, text, len, why);
 		break;
 	}
 	if (r == -EALREADY)

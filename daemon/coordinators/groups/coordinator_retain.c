@@ -163,12 +163,7 @@ static int64_t unfinished_offset(const struct coord_group *g, const struct be_to
 				       coord_is_begun(g, t)
 			       ? committed_offset(g, t, partition)
 			       : INT64_MAX;
-	if (host->mono_us / 1000 < g->report_end_ms)
-		return reported_offset(g, t, partition);
-	/* An older coordinator never reports, and would stop retention for the whole upgrade. */
-	if (host->cluster && metadata_version(host_metadata(host)) < SINCE_FORWARDED_UNFINISHED)
-		return INT64_MAX;
-	return 0;
+	return host->mono_us / 1000 < g->report_end_ms ? reported_offset(g, t, partition) : 0;
 }
 
 static bool is_dead_letter_topic(const struct coord_group *g, const struct be_topic *t)

@@ -5,7 +5,7 @@
 #include "daemon/coordinators/core/kafka/roster.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "lib/base/hash.h"
-#include "lib/protocol/group_file.h"
+#include "lib/protocol/group_label.h"
 
 /* ---- Groups (coordinator_clients.c) ---- */
 

@@ -347,11 +347,6 @@ static int put_file(struct coordinator *c, enum be_text what, struct be_group *b
 			lag_put_text(&rows, g->queue, out);
 		buf_fini(&rows);
 		break;
-	case BE_TEXT_GROUP_KAFKA_OFFSETS:
-		r = coord_wait_held(c, g);
-		if (!r)
-			report_put(coordinator_is_unused(&g->be), out);
-		break;
 	default:
 		return -EINVAL;
 	}

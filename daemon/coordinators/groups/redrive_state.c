@@ -30,16 +30,13 @@ uint32_t be_redrive_hash(struct host *host, const struct be_topic *t)
 	return coordinator_route(host->groups, name);
 }
 
-int be_redrive_check(struct host *host, const struct be_topic *t, const char **ret_why)
+int be_redrive_check(const struct be_topic *t, const char **ret_why)
 {
 	*ret_why = "only a topic of users can be redriven";
 	if (t->internal || topic_is_gone(t))
 		return -EPERM;
 	*ret_why = "the topic's name is too long for the group TOPIC" REDRIVE_SUFFIX;
-	if (strlen(t->name) + strlen(REDRIVE_SUFFIX) > GROUP_NAME_MAX)
-		return -ENAMETOOLONG;
-	*ret_why = "redriving needs a finalized upgrade: upgrade all brokers, and then finalize";
-	return metadata_version(host_metadata(host)) < SINCE_REDRIVE ? -EOPNOTSUPP : 0;
+	return strlen(t->name) + strlen(REDRIVE_SUFFIX) > GROUP_NAME_MAX ? -ENAMETOOLONG : 0;
 }
 
 int redrive_refuse_away(struct coordinator *c, const struct be_topic *t, struct be_why *why)

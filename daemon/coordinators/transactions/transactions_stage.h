@@ -14,8 +14,7 @@
  *   if the transactional ID differs from its name: u16 length, the ID. A broker of wire
  *   version 4 ignores this last field.
  *
- * The high four bits of the phase are txn_status.last_outcome. They are 0 until
- * metadata_has_new_gateways().
+ * The high four bits of the phase are txn_status.last_outcome.
  *
  * A transaction has a slot, and its records have keys of type STAGE (4): u32 slot, u32 index.
  *

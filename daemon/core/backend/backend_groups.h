@@ -24,7 +24,6 @@ enum be_group_file {
 	BE_GROUP_SEEK,
 	BE_GROUP_REJECT,
 	BE_GROUP_OFFSET,
-	BE_GROUP_KAFKA,
 	BE_GROUP_ACK
 };
 
@@ -116,7 +115,7 @@ bool be_group_has_offset(struct host *host, struct be_group *g, struct be_topic 
 
 /* ---- The file `redrive` of a dead-letter topic ---- */
 /* Whether the file can be opened. *ret_why is static. */
-int be_redrive_check(struct host *host, const struct be_topic *t, const char **ret_why);
+int be_redrive_check(const struct be_topic *t, const char **ret_why);
 /* Selects the coordinator that serves the file, like be_group.hash. */
 uint32_t be_redrive_hash(struct host *host, const struct be_topic *t);
 /* Runs a command. Returns 0, -EINPROGRESS or an errno with why. */

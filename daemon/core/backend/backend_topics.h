@@ -16,12 +16,6 @@ struct be_topic *host_topic_by_serial(struct host *host, uint64_t serial);
 struct be_topic *host_topic_next(struct host *host, const char *after);
 /* Drops a ref. Dropping the last ref of a deleted topic frees it. */
 void host_topic_unref(struct host *host, struct be_topic *t);
-/* Whether the upgrade from the releases whose commands omit O_APPEND is finalized. */
-bool be_requires_append(struct host *host);
-/* The same for the releases whose gateways expect ESTALE after a deletion. */
-bool be_has_deleted_errno(struct host *host);
-/* The same for the releases whose coordinators cannot hold a roaming file's member. */
-bool be_allows_roaming(struct host *host);
 
 /* Metadata changes. Each returns 0, -EINPROGRESS or an errno with why. */
 int be_topic_create(struct host *host, const char *name, const struct be_caller *c, uint32_t mode,

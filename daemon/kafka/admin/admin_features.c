@@ -28,10 +28,9 @@ static void in_update(struct call *q, struct update *ret)
 		q->in.err = -EBADMSG;
 }
 
-static int check_update(const struct request *r, const struct update *u,
-			char ret_message[SENTENCE_MAX])
+static int check_update(const struct update *u, char ret_message[SENTENCE_MAX])
 {
-	int level = api_feature_level(u->name, metadata_has_new_gateways(host_metadata(r->host)));
+	int level = api_feature_level(u->name);
 	int len = (int)MIN(u->name.len, (size_t)64);
 
 	if (u->type < TYPE_UPGRADE || u->type > TYPE_UNSAFE_DOWNGRADE)
@@ -40,11 +39,6 @@ static int check_update(const struct request *r, const struct update *u,
 	if (level < 0)
 		return sentence_refuse(ret_message, "topicfs does not have the feature %.*s", len,
 				       u->name.text);
-	if (level != u->level && u->level == api_feature_level(u->name, true))
-		return sentence_refuse(ret_message,
-				       "%.*s becomes %d when all brokers, client-only mounts and "
-				       "gateways are upgraded",
-				       len, u->name.text, u->level);
 	if (level != u->level)
 		return sentence_refuse(ret_message,
 				       "cannot set %.*s to %d; topicfs supports only level %d", len,
@@ -67,7 +61,7 @@ void admin_update_features(struct request *r)
 	again = *q;
 	for (int32_t i = 0; i < cnt && !q->in.err; i++) {
 		in_update(q, &u);
-		if (!error && !q->in.err && check_update(r, &u, message))
+		if (!error && !q->in.err && check_update(&u, message))
 			error = ERROR_INVALID_UPDATE_VERSION;
 	}
 	if (q->version >= 1)

@@ -157,7 +157,7 @@ static void run(struct request *r)
 	struct group_job *j = r->state;
 	int err = 0;
 
-	if (!j->is_away && !j->stays && term_of(j) != j->term) {
+	if (!j->stays && term_of(j) != j->term) {
 		turn_away(j);
 		return;
 	}
@@ -170,7 +170,7 @@ static void run(struct request *r)
 		reject_large_result(j);
 		return;
 	}
-	if (j->group && !j->is_away && !j->stays)
+	if (j->group && !j->stays)
 		err = request_count(r,
 				    coordinator_confirm(r->host->groups, j->group, j->has_offsets,
 							request_token(r), &j->receipt));
@@ -213,12 +213,6 @@ static void on_forwarded(struct request *r)
 		time_out(j);
 }
 
-static bool may_be_too_new(const struct request *r)
-{
-	return r->host->cluster && api_is_about_shares(r->q.key) &&
-	       metadata_version(host_metadata(r->host)) < SINCE_SHARE_ITEMS;
-}
-
 static void route(struct request *r)
 {
 	struct group_job *j = r->state;
@@ -227,7 +221,7 @@ static void route(struct request *r)
 	j->tag = forward_tag(r->host, j->shard);
 	j->term = term_of(j);
 	j->has_begun = j->has_created = j->has_offsets = false;
-	j->is_away = j->term < 0 && r->host->groups && (j->stays || may_be_too_new(r));
+	j->is_away = j->term < 0 && r->host->groups && j->stays;
 	j->error = r->err = 0;
 	share_calls_free(j);
 	share_lease_leave(j);
@@ -509,7 +503,7 @@ int group_job_open(struct group_job *j, struct word id, enum group_access access
 	if (!g)
 		return access == GROUP_TO_CREATE ? group_job_create(j) : ERROR_GROUP_ID_NOT_FOUND;
 	memcpy(j->open_name, j->name, sizeof(j->name));
-	if (!j->is_away && !j->stays && coordinator_settle(r->host->groups, g))
+	if (!j->stays && coordinator_settle(r->host->groups, g))
 		return ERROR_COORDINATOR_NOT_AVAILABLE;
 	j->group = g;
 	j->roster = coordinator_roster(g);

@@ -33,8 +33,8 @@ struct group_job {
 	bool flag; /* the field that follows a request's array of groups */
 	int error; /* set if the item has failed outside `serve` */
 	uint32_t shard;
-	/* `serve` runs on a broker that is not the coordinator, because the item `stays`, or for
-	 * share/old_coordinator.h. It then knows only the group's metadata. */
+	/* `serve` runs on a broker that is not the coordinator, because the item `stays`. It then
+	 * knows only the group's metadata. */
 	bool is_away;
 
 	/* Ends a forwarded result: the denied enum acl_op or 0, and the mode bits. */

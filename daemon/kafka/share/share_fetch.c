@@ -491,8 +491,7 @@ static void on_leased(struct group_job *j)
 		has_error |= error;
 	}
 	j->r->q.in.err = result.in.err ?: buf_err(&x->batches);
-	/* The files of a coordinator of 0.4.0 have already counted the bytes. */
-	if (x->batches.len && !j->is_away)
+	if (x->batches.len)
 		limiter_charge(&j->r->host->limiter, &x->allowance, j->q.out->len);
 	if (has_error && !x->batches.len)
 		respond_at(x, deadline_ms(x));

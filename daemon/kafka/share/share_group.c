@@ -1,12 +1,20 @@
 #include "daemon/kafka/share/share_group.h"
 
-#include "daemon/kafka/share/old_coordinator.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 /* ---- Calls ---- */
+
+struct share_call {
+	struct table_link link; /* group_job.calls */
+	struct list of_job;
+	uint64_t key;
+	struct request *request;
+	struct completion done;
+	int err; /* -EINPROGRESS until it is done */
+	struct be_why why;
+};
 
 static void on_done(struct completion *done, int err, const struct be_why *why)
 {
@@ -19,7 +27,9 @@ static void on_done(struct completion *done, int err, const struct be_why *why)
 	request_resume(call->request);
 }
 
-struct share_call *share_call_get(struct group_job *j, const char *file, struct word text)
+/* Finds the call with these arguments, or adds it with the result -EAGAIN, which means that it has
+ * not started. Returns NULL if there is no memory. */
+static struct share_call *get_call(struct group_job *j, const char *file, struct word text)
 {
 	uint64_t key = hash_xxh3(text.text, text.len) + hash_xxh3(file, strlen(file));
 	struct share_call *call;
@@ -40,13 +50,8 @@ struct share_call *share_call_get(struct group_job *j, const char *file, struct 
 
 void share_calls_free(struct group_job *j)
 {
-	LIST_FOREACH_SAFE(pos, tmp, &j->call_list) {
-		struct share_call *call = LIST_ENTRY(pos, struct share_call, of_job);
-
-		old_stream_free(call->stream);
-		buf_fini(&call->data);
-		free(call);
-	}
+	LIST_FOREACH_SAFE(pos, tmp, &j->call_list)
+		free(LIST_ENTRY(pos, struct share_call, of_job));
 	list_init(&j->call_list);
 	hash_table_fini(&j->calls);
 }
@@ -80,14 +85,10 @@ static int conclude(struct share_call *call, int result)
 
 int share_write(struct group_job *j, enum be_group_file file, struct word lines, struct be_why *why)
 {
-	const char *name = file == BE_GROUP_SEEK ? "seek" : "ack";
-	struct share_call *call;
+	struct share_call *call = get_call(j, file == BE_GROUP_SEEK ? "seek" : "ack", lines);
 	int r;
 
 	PRE(file == BE_GROUP_SEEK || file == BE_GROUP_ACK);
-	if (j->is_away)
-		return old_write(j, name, lines, why);
-	call = share_call_get(j, name, lines);
 	if (!call || !share_caller(j))
 		return -ENOMEM;
 	r = call->err != -EAGAIN
@@ -102,7 +103,7 @@ int share_write(struct group_job *j, enum be_group_file file, struct word lines,
 /* Any broker can change the metadata. */
 int share_configure(struct group_job *j, struct word lines, struct be_why *why)
 {
-	struct share_call *call = share_call_get(j, "config", lines);
+	struct share_call *call = get_call(j, "config", lines);
 	int r;
 
 	if (!call || !share_caller(j))
@@ -168,8 +169,9 @@ int share_check_queue(struct group_job *j, struct be_why *why)
 {
 	if (j->group->is_queue)
 		return ERROR_NONE;
+	/* The item stayed here because the group was a queue. Only the coordinator knows more. */
 	if (j->is_away)
-		return queue_error(j, old_check_unused(j, why), why);
+		return ERROR_COORDINATOR_NOT_AVAILABLE;
 	return coordinator_is_unused(j->group) ? ERROR_NONE : share_refuse_type(j, why);
 }
 
@@ -199,8 +201,6 @@ int share_create(struct group_job *j, int error, struct be_why *why)
 	error = share_make_queue(j, why);
 	if (error || word_is(j->id, j->name))
 		return error;
-	if (j->is_away)
-		return old_set_label(j) == -EINPROGRESS ? group_job_wait(j) : ERROR_NONE;
 	group_job_label(j, false, word_of(""));
 	return ERROR_NONE;
 }

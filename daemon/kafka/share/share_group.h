@@ -10,21 +10,6 @@
 
 #include "daemon/kafka/groups/group_job.h"
 
-struct share_call {
-	struct table_link link; /* group_job.calls */
-	struct list of_job;
-	uint64_t key;
-	struct request *request;
-	struct completion done;
-	int err; /* -EINPROGRESS until it is done */
-	struct be_why why;
-	struct buf data;	   /* that it has read */
-	struct old_stream *stream; /* owned; only while it waits for a coordinator of 0.4.0 */
-};
-
-/* Finds the call with these arguments, or adds it with the result -EAGAIN, which means that it has
- * not started. Returns NULL if there is no memory. */
-struct share_call *share_call_get(struct group_job *j, const char *file, struct word text);
 /* Forgets the item's calls. */
 void share_calls_free(struct group_job *j);
 /* The user of the request, for the functions of the coordinator. It lives as long as the job. */

@@ -10,7 +10,7 @@
 #include "daemon/coordinators/queues/queues.h"
 #include "daemon/core/backend/backend_queues.h"
 #include "daemon/kafka/front.h"
-#include "daemon/kafka/share/old_coordinator.h"
+#include "daemon/kafka/share/share_group.h"
 #include "lib/record/record_wire.h"
 
 #include <errno.h>
@@ -19,8 +19,6 @@
 #define LINGER_MS 5000
 /* Beyond this many workers in total, a lessee ends with its item. */
 #define LINGERING_WORKERS_MAX 16384U
-/* How often to ask a coordinator of 0.4.0, whose workers cannot wake an item. */
-#define POLL_MS 50
 /* The bytes from one topic, unless its first record is larger. Rendering them delays the loop. */
 #define TOPIC_BYTES_MAX MIB
 
@@ -293,21 +291,19 @@ static void take(struct leasing *x, struct call *q, struct source *s)
 		   partitions.text ?: "");
 	if (!t || buf_err(&request))
 		err = t ? -ENOMEM : -ENOENT;
-	else if (j->is_away)
-		err = old_receive(j, word_of_buf(&request), &s->frames, &s->token);
 	else
 		err = take_from_queue(x, s, word_of_buf(&request));
 	buf_fini(&request);
-	if (err == -EAGAIN)
+	if (err == -EAGAIN) {
 		request_miss(j->r);
-	if (err == -EAGAIN || (err == -EINPROGRESS && j->is_away))
 		x->must_repeat = true;
-	else if (err == -EINPROGRESS)
+	} else if (err == -EINPROGRESS) {
 		x->is_settled = false;
-	else if (err != -ENOMSG && err != -ENOSPC)
+	} else if (err != -ENOMSG && err != -ENOSPC) {
 		s->err = err;
+	}
 	/* A fetch must find a record that was just acknowledged to its producer. */
-	for (uint32_t i = 0; err == -ENOMSG && !j->is_away && i < t->part_cnt; i++)
+	for (uint32_t i = 0; err == -ENOMSG && i < t->part_cnt; i++)
 		x->must_repeat |= request_barrier(j->r, t->parts[i]);
 }
 
@@ -378,7 +374,7 @@ static bool lease(struct leasing *x, struct share_lessee *l)
 	struct group_job *j = x->job;
 	int64_t mono_ms = j->r->host->mono_us / 1000, due_ms;
 
-	if (!j->is_hurried || j->is_away)
+	if (!j->is_hurried)
 		take_all(x, l);
 	due_ms = l->start_ms + confirm_all(x, l);
 	if (x->must_repeat)
@@ -390,9 +386,7 @@ static bool lease(struct leasing *x, struct share_lessee *l)
 			be_queue_wait(s->worker, x->has_records	 ? BE_WAIT_NONE
 						 : x->is_settled ? BE_WAIT_RECORD
 								 : BE_WAIT_SETTLED);
-	if (j->is_away)
-		share_calls_free(j);
-	group_job_sleep(j, j->is_away ? MIN(due_ms, mono_ms + POLL_MS) : due_ms);
+	group_job_sleep(j, due_ms);
 	return group_job_wait(j);
 }
 

@@ -2,7 +2,7 @@
  * Describe-, Alter- and DeleteShareGroupOffsets. The start offsets of a queue are its committed
  * offsets, so these requests read its lag, seek, and delete offsets.
  */
-#include "daemon/kafka/share/old_coordinator.h"
+#include "daemon/kafka/share/share_group.h"
 
 #include "lib/base/array.h"
 #include "lib/protocol/lag.h"
@@ -82,12 +82,11 @@ static int read_rows(struct offsets *o)
 	struct group_job *j = o->job;
 	struct request *r = j->r;
 	size_t cnt = 0;
-	int err = j->is_away ? old_get_lag(j, &o->rows, &o->why)
-			     : coordinator_get_lag(r->host->groups, j->group, &r->who, &o->rows);
+	int err = coordinator_get_lag(r->host->groups, j->group, &r->who, &o->rows);
 
 	if (err == -EAGAIN)
 		request_miss(r);
-	if (err == -EINPROGRESS || (err == -EAGAIN && r->owner))
+	if (err == -EAGAIN && r->owner)
 		return group_job_wait(j);
 	for (size_t i = 0; !err && i < row_cnt(o); i++)
 		if (row_at(o, i)->committed != LAG_MISSING)
@@ -221,11 +220,7 @@ static int change_error(struct offsets *o, int err)
 
 static int check_empty(struct offsets *o)
 {
-	struct group_job *j = o->job;
-
-	if (j->is_away)
-		return change_error(o, old_check_empty(j, &o->why));
-	return change_error(o, group_member_cnt(j->roster->core) ? -EBUSY : 0);
+	return change_error(o, group_member_cnt(o->job->roster->core) ? -EBUSY : 0);
 }
 
 /* A write to `seek` fails as a whole, so each partition is checked before it gets a line. */
@@ -333,8 +328,7 @@ static int delete_topic(struct offsets *o, struct word name)
 				  !has_offsets || host_confines(r->host, &r->who) ? MAY_READ : 0))
 		return ERROR_TOPIC_AUTHORIZATION_FAILED;
 	if (has_offsets)
-		return change_error(o, j->is_away ? old_delete_offsets(j, t, &o->why)
-						  : delete_all(j, t));
+		return change_error(o, delete_all(j, t));
 	snprintf(o->why.text, sizeof(o->why.text), "the group has no offsets for this topic");
 	return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 }

@@ -100,7 +100,7 @@ bool registry_read_live(struct request *q, struct buf *list)
 	       registry_refuse(q, 0);
 }
 
-/* A broker of 0.4.0 has only the complete list, and so has any broker for an invalid ID. */
+/* For an invalid name or ID, the broker has only the complete list. */
 static bool read_selected(struct request *q, const char *field, struct buf *list)
 {
 	struct refusal r = { 0 };

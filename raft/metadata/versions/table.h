@@ -3,7 +3,8 @@
  * constant SINCE_NAME. Code compares a version with these constants, and never with a number.
  *
  * There is no default. If an enumerator has no row, VERSIONS_COVER() fails to compile. If a setting
- * accepts a value that has no row, test_versions fails. Released rows never change. See
+ * accepts a value that has no row, test_versions fails. Released rows never change, but a
+ * feature's row is deleted with its last comparison. See
  * docs/internals/replication.md#wire-versions.
  *
  * packaging/tools/downgrade-table copies the quoted comments into docs/operations/upgrade.md.
@@ -17,7 +18,7 @@
 #define WIRE_UNVERSIONED 9U
 /* The oldest version that is served, and from which a rolling upgrade works. Older metadata is
  * raised to it before a broker registers. */
-#define WIRE_OLDEST 11U
+#define WIRE_OLDEST 12U
 
 /* clang-format off */
 
@@ -27,25 +28,14 @@
 	X(UNCLEAN_EPOCH, 10) /* The metadata has the unclean elections of tiered partitions */ \
 	X(BARE_BATCHES, 11) /* Uncompressed Kafka batches are stored as they were sent */ \
 	X(SURVIVORS, 11) \
-	X(APPEND_ONLY, 12) /* A write-only open of a file with contents needs O_APPEND */ \
-	X(DELETED_ERRNO, 12) /* An open file of a deleted topic or group fails with ENODEV */ \
 	X(SAFE_TRASH, 11) \
 	X(RECORDED_TRIM, 11) \
-	X(SHELL_COMMITS, 12) /* "`commit=shell` in a group's `config`, and as the default" */ \
-	X(TOPIC_INSTANCE, 12) /* A topic's status shows its identity, and event IDs have it */ \
-	X(SYNC_DEFAULT, 12) /* "Topics sync every record by default" */ \
+	X(SHELL_COMMITS, 12) \
+	X(SYNC_DEFAULT, 12) \
 	X(SOLE_MEMBER_ASKS, 12) /* Only a leader shrinks the ISR to one member */ \
 	X(EARLY_KEY_INDEX, 12) /* Applying key.index=true to several partitions fails */ \
-	X(HAS_BATCHES, 12) /* The header of a compacted segment says whether it has batches */ \
 	X(COMMON_DEFAULTS, 12) /* No default depends on the release that created the cluster */ \
-	X(SHARE_ITEMS, 12) /* Requests about share groups are forwarded as items */ \
-	X(SPOOL, 12) /* A busy broker keeps recent appends in the file `spool` */ \
-	X(PURGED_END, 12) /* "A repair waits for the compaction of the other replica" */ \
-	X(QUIET_REPLICATION, 12) /* Replicas skip messages that no request waits for */ \
-	X(KEY_LISTING, 12) /* Remote reads list keys and follow prefixes */ \
-	X(ROAMING, 12) /* "A client keeps its members and leases when it reconnects" */ \
-	X(REDRIVE, 12) /* "Redriving dead letters" */ \
-	X(PRIVATE_LOGINS, 12) /* "`logins private`" */
+	X(PRIVATE_LOGINS, 12)
 
 /* enum wire_kind */
 #define MESSAGE_VERSIONS(X) \
@@ -93,8 +83,8 @@
 	X(FORWARDED_OFFSETS_STORED, 9) \
 	X(FORWARDED_ASK_HEALTH, 10) \
 	X(FORWARDED_HEALTH, 10) \
-	X(FORWARDED_UNFINISHED, 12) /* "The default retention waits for queues" */ \
-	X(FORWARDED_HORIZON, 12) /* "A transaction's deleted record is not appended again" */
+	X(FORWARDED_UNFINISHED, 12) \
+	X(FORWARDED_HORIZON, 12)
 
 /* enum remote_kind */
 #define REMOTE_VERSIONS(X) \
@@ -157,8 +147,8 @@
 	X(METADATA_GROUP_TRASH, 10) \
 	X(METADATA_GROUP_RESTORE, 10) \
 	X(METADATA_GROUP_PURGE, 10) \
-	X(METADATA_STATIC_SETTINGS, 12) /* "Brokers share the settings for deletion and access" */ \
-	X(METADATA_ERASE, 12) /* "`erase`" */
+	X(METADATA_STATIC_SETTINGS, 12) \
+	X(METADATA_ERASE, 12)
 
 /* enum quota_key */
 #define QUOTA_KEY_VERSIONS(X) \

@@ -291,7 +291,7 @@ static void producer(struct program *p)
 	while (!p->c->stops) {
 		/* The first producer is an older client. The others switch at some point. */
 		if (p->number && !m.client.is_v2 && program_rnd(p, 2))
-			m.client.is_v2 = transact_enable_v2(p, program_mount(p));
+			m.client.is_v2 = true;
 		run_transaction(&m);
 		program_sleep(p, (int64_t)program_rnd(p, 100000));
 	}
@@ -302,9 +302,6 @@ static void producer(struct program *p)
 
 static void founder(struct program *p)
 {
-	/* In the other seeds, the producers enable it during the faults. */
-	for (unsigned i = program_rnd(p, 4) ? 2 * p->c->cnt : 0; i; i--)
-		transact_enable_v2(p, &p->c->fleet.v[i % p->c->cnt]);
 	script_make_topic(p, TRANSACT_TOPIC, TRANSACT_PARTS);
 }
 

@@ -48,8 +48,6 @@ int transact_send(struct transact_client *k, struct transact_batch *v, unsigned 
 /* Commits offset 0 of partition 0, with the transaction's number as metadata. */
 int transact_offsets(struct transact_client *k, const char *group, unsigned transaction);
 int transact_finish(struct transact_client *k, bool commits);
-/* Requests transaction.version 2 like a new gateway. Returns whether the broker had it before. */
-bool transact_enable_v2(struct program *p, struct fleet_broker *b);
 void transact_disconnect(struct transact_client *k);
 /* Whether a client sends the request again. If so, this disconnects and backs off. */
 bool transact_retries(struct transact_client *k, int result);

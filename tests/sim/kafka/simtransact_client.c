@@ -20,20 +20,6 @@ void transact_disconnect(struct transact_client *k)
 	k->socket = NULL;
 }
 
-bool transact_enable_v2(struct program *p, struct fleet_broker *b)
-{
-	const struct host *host = b && b->m.fs ? b->m.fs->host : NULL;
-
-	if (host && metadata_has_new_gateways(metalog_state(host->meta)))
-		return true;
-	if (host && !program_open_at(p, b, NODE_CLUSTER, "control", O_WRONLY)) {
-		program_write(p, "kafka gateway:1 new\n", 20);
-		program_write(p, "features\n", 9);
-		program_close(p);
-	}
-	return false;
-}
-
 bool transact_retries(struct transact_client *k, int result)
 {
 	if (result >= 0 && result != ERROR_COORDINATOR_NOT_AVAILABLE &&

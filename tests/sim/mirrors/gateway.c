@@ -180,7 +180,7 @@ static void handle(struct gateway *g, struct word request)
 	const struct api *api = api_begin(&q, request.text, request.len);
 
 	if (api && q.key == API_VERSIONS && !g->pending.len) {
-		api_put_versions(&q, true, 0);
+		api_put_versions(&q, 0);
 		socket_frame_end(&g->out, start);
 		return;
 	}
@@ -221,7 +221,7 @@ void gateway_register(struct program *p)
 	struct fleet_broker *b = &p->c->fleet.v[p->number];
 	char line[32];
 
-	snprintf(line, sizeof(line), "kafka %c%u:9092 new\n", "ew"[side_of(region_of(p->c))],
+	snprintf(line, sizeof(line), "kafka %c%u:9092\n", "ew"[side_of(region_of(p->c))],
 		 p->number + 1);
 	for (; !regions->stops; program_sleep(p, 700000)) {
 		if (!b->is_mounted || program_open_at(p, b, NODE_CLUSTER, "control", O_WRONLY))

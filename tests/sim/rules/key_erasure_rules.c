@@ -302,7 +302,6 @@ static void a_pending_commit_keeps_its_batch(struct program *p)
 	offline = script_leader(p->c, "u", v[1].partition);
 	MUST(p, holder != offline);
 	UNTIL(p, !transact_retries(&k, transact_init(&k)));
-	transact_enable_v2(p, program_mount(p));
 	k.is_v2 = true;
 	TRANSACT_RETRY(&k, transact_send(&k, v, 2));
 	simcluster_kill(p->c, offline, false);

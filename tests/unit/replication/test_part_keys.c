@@ -27,7 +27,6 @@ static struct world {
 	unsigned look_cnts[LOOK_WHAT_CNT];
 	int64_t mono_us;
 	int outcome;
-	bool is_leader_old;
 } w;
 
 static struct be_partition *const local = &w.nodes[0].part, *const remote = &w.nodes[1].part;
@@ -60,10 +59,7 @@ static bool confirm(void *ctx)
 static void on_look(void *ctx, struct be_partition *p, uint32_t node, const struct look *l)
 {
 	w.look_cnts[l->what]++;
-	if (w.is_leader_old && look_is_by_prefix(l->what))
-		part_on_unsupported(p, l);
-	else
-		part_on_look(local, LEADER + 1, l);
+	part_on_look(local, LEADER + 1, l);
 }
 
 static void on_seen(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
@@ -501,26 +497,6 @@ static void test_a_scan_for_a_prefix_pauses(void **state)
 	end();
 }
 
-static void test_an_older_broker_cannot_list(void **state)
-{
-	int64_t clear_end;
-	char name[16];
-
-	begin(*state);
-	put(1, "v");
-	run_rounds(8);
-	w.is_leader_old = true;
-	assert_int_equal(list_next(remote, &(struct key_listing){ .end = INT64_MAX }, name),
-			 -EPROTONOSUPPORT);
-	assert_non_null(strstr(part_error(remote, -EPROTONOSUPPORT), "upgrade"));
-	assert_int_equal(next_with(remote, 1, 0), -EPROTONOSUPPORT);
-	assert_int_equal(next_of(remote, 1, 0, &clear_end), 0);
-	w.is_leader_old = false;
-	run_rounds(1);
-	assert_int_equal(next_with(remote, 1, 0), 0);
-	end();
-}
-
 /* ---- Conditional appends ---- */
 
 static void on_outcome(struct completion *done, int err, const struct be_why *why)
@@ -615,7 +591,6 @@ int main(void)
 		CASE(test_a_cached_page_hides_no_write),
 		CASE(test_exactly_the_matching_prefixes_fire),
 		CASE(test_a_scan_for_a_prefix_pauses),
-		CASE(test_an_older_broker_cannot_list),
 		CASE(test_conditions),
 		CASE(test_a_late_retry_is_recognized_or_unknown),
 	};

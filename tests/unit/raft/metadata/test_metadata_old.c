@@ -70,7 +70,6 @@ static uint64_t pinned_by_finalizing(struct metadata *md, uint64_t configured)
 	raise_to(md, SINCE_COMMON_DEFAULTS, configured);
 	assert_int_equal(metadata_default_compression(md), COMPRESSION_PRODUCER);
 	assert_int_equal(metadata_default_storage(md), STORAGE_BATCHES);
-	assert_true(metadata_has_new_gateways(md));
 	set = metadata_find_overrides(md, 0)->set & ~(1ULL << OVERRIDE_LOGINS);
 	metadata_free(md);
 	return set;

@@ -68,7 +68,7 @@ static void test_releases_gain_no_rows(void **state)
 	/* clang-format on */
 	static const struct {
 		unsigned version, row_cnt;
-	} releases[] = { { 2, 53 }, { 8, 84 }, { 9, 97 }, { 10, 113 }, { 11, 117 }, { 12, 139 } };
+	} releases[] = { { 2, 53 }, { 8, 84 }, { 9, 97 }, { 10, 113 }, { 11, 117 }, { 12, 128 } };
 
 	for (size_t r = 0; r < ARRAY_CNT(releases); r++) {
 		unsigned cnt = 0;
