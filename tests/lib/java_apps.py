@@ -6,7 +6,6 @@ import subprocess
 from collections.abc import Callable, Iterator
 
 from clients import Kafka
-from kafka_wire import Connection
 from t import CASE_DIR, assert_eq, fail, run, wait_until
 from three import NODES, Cluster
 
@@ -38,19 +37,12 @@ class KafkaCluster:
                        limit_s=120).decode())
 
 
-def has_transaction_version_2(gateway: Kafka) -> bool:
-    """ApiVersions 3 omits a feature whose level is 0."""
-    with contextlib.closing(Connection(gateway.port)) as via:
-        return b"transaction.version" in via.ask(18, 3, b"\0\2c\2v\0")
-
-
 @contextlib.contextmanager
 def kafka_cluster(*options: str) -> Iterator[KafkaCluster]:
     with Cluster(*options) as cluster, contextlib.ExitStack() as stack:
         gateways = {n: stack.enter_context(Kafka(mount=cluster[n].mnt)) for n in NODES}
         wait_until(lambda: all(node.read("cluster/brokers").count(b" kafka=") == len(NODES)
                                for node in cluster), 30, "the gateways know each other")
-        wait_until(lambda: all(map(has_transaction_version_2, gateways.values())), 30)
         yield KafkaCluster(cluster, gateways)
 
 

@@ -49,10 +49,6 @@ def forget(client: ShareClient, group: str, *topics: str) -> list[int]:
     return [t["ErrorCode"] for t in got["Topics"]]
 
 
-def write_label(group: str) -> None:
-    append(f"../groups/{group}/kafka-offsets", b"\3\0\0\0\0\0")
-
-
 def check_topic_rule(client: ShareClient, op: str) -> None:
     """The topic `private` has no rule, and only its mode keeps the user out."""
     name, group, queue = f"no-{op}", f"g-{op}", f"q-{op}"
@@ -99,7 +95,6 @@ with Broker("--set", "mount.kernel.permissions=false"), Kafka("--tokens", "token
         assert_eq([bool(error)] * 2, [has_offset(f"g{i}"), has_offset(f"q{i}")], rules)
     # `delete` permits no other change.
     assert_eq([DENIED], client.commit("g1", "t", (0, 1, -1, "")))
-    as_user(1001, assert_errno, "EACCES", write_label, "g1")
     assert_eq([0], client.commit("g4", "t", (0, 0, -1, "")))
 
     make_topic("private")

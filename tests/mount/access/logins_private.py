@@ -128,7 +128,7 @@ def check_revoked(web: Web, port: int) -> None:
     append("../cluster/acls", b"remove " + rule)
     assert not any(NAMED in text for text in texts()), texts()
     assert b'"available":0,"leased":0' in texts()[0], texts()
-    for name in "lag", "state", "kafka-offsets":
+    for name in "lag", "state":
         assert NAMED not in file("cat", name), name
     assert_eq(b"", file("ls", "offsets") + file("ls", "offsets/secret"))
     file("cat", "offsets/secret/0", 1)

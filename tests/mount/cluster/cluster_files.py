@@ -35,7 +35,7 @@ with Broker("--node", "42", "--rack", "r1"):
     control(b"reassign t 1 42\n")
     # Where Kafka's clients find this broker, until nobody says so any more.
     control(b"kafka 127.0.0.1:9092\n")
-    control(b"kafka 127.0.0.1:9092\n")
+    control(b"kafka 127.0.0.1:9092 new\n")  # as the gateway of 0.5.0 writes it
     assert cluster("brokers")[0].endswith(f" kafka=127.0.0.1:9092 version={version}")
     assert_errno("EINVAL", control, b"kafka here")
     control(b"kafka none")
@@ -48,7 +48,7 @@ with Broker("--node", "42", "--rack", "r1"):
                        (b"elect t\nremove 42\n", "EINVAL"), (b"elect t\nelect nope", "ENOENT"),
                        (b"elect t\0", "EINVAL"), (b"elect " + b" " * 600 + b"t", "EINVAL"),
                        (b"rebalance", "EINVAL"), (b"rebalance dry-run", "EINVAL"),
-                       (b"spread", "EINVAL"),
+                       (b"spread", "EINVAL"), (b"features\n", "EINVAL"),
                        (b"remove 42", "EINVAL"), (b"drain 42 please", "EINVAL")):
         assert_errno(name, control, text)
     assert_errors_line(r" EINVAL uid=\d+ pid=\d+ tid=\d+ cluster/control: ")

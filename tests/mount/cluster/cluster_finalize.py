@@ -1,29 +1,35 @@
 #!/usr/bin/env python3
-# With upgrade.finalize=manual, a single broker and a cluster write only the formats of 0.4.0 until
-# `finalize`. A peer from before 0.4.0 is rejected with a message that says how to upgrade it.
+# With upgrade.finalize=manual, a single broker and a cluster reject new features until `finalize`.
+# They run a simulated next release, in which changing permissions is new. A peer from before 0.5.0
+# is rejected with a message that says how to upgrade it.
 import os
 
 from t import allow_log, assert_eq, assert_errno, run, wait_until
 from three import Cluster, Mount, Node
 
 MANUAL = ("--set", "upgrade.finalize=manual")
-NEW_FORMAT = ("topics/t/config", b"sync=false\n")
+NEWER = os.environ["BUILD"] + "/tests/mount/newer"
+
+
+def use_new_feature(node: Node) -> None:
+    os.chmod(node.path("topics/t"), 0o700)
 
 
 def check_held_back(node: Node) -> None:
     assert b" upgrade=unfinalized" in node.read("cluster/controller")
-    assert_errno("ENOTSUP", node.append, *NEW_FORMAT)
+    assert_errno("ENOTSUP", use_new_feature, node)
     assert b"write finalize to cluster/control" in node.read("errors")
 
 
 def check_finalized(node: Node) -> None:
     wait_until(lambda: b"upgrade=" not in node.read("cluster/controller"), 30, "the step")
-    node.append(*NEW_FORMAT)
+    use_new_feature(node)
     node.append("cluster/control", b"finalize\n")
 
 
 def a_single_broker(by_restart: bool) -> None:
     node = Node(9, "9@127.0.0.1:1", MANUAL)
+    node.argv[0] = NEWER
     node.argv[node.argv.index("--node"):-len(MANUAL)] = []
     node.start()
     node.wait_ready()
@@ -44,13 +50,16 @@ def a_single_broker(by_restart: bool) -> None:
 
 
 def a_cluster() -> None:
-    with Cluster(*MANUAL) as cluster:
+    cluster = Cluster(*MANUAL)
+    for node in cluster:
+        node.argv[0] = NEWER
+    with cluster:
         one, two, three = cluster
         os.mkdir(one.path("topics/t"))
         old = Mount("old", [one.port])
-        old.argv[0] = os.environ["BUILD"] + "/tests/mount/newer"
+        old.argv[0] = NEWER
         old.start(env=os.environ | {"WIRE_VERSION_10": "1"})
-        assert old.process.wait(60) and "upgrade to 0.4.0 and finalize first" in old.said()
+        assert old.process.wait(60) and "upgrade to 0.5.0 and finalize first" in old.said()
         check_held_back(one)
         assert_errno("EINVAL", one.append, "cluster/control", b"finalize\nelect all\n")
         three.stop()

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
-# A transaction never commits after a rejected write: also if its mount is reloaded in between, and
-# if either the mount or the coordinator runs release 0.4.0.
+# A transaction never commits after a rejected write, even if its mount is reloaded in between.
 from three import *
 
 
@@ -20,7 +19,7 @@ def attempt(mount: Node, name: str, bad: bytes, reloads: bool = False) -> None:
             assert_eq(b"", mount.read(f"topics/{name}/0"))
             return
         assert_errno("ECANCELED", os.write, control, b"commit\n")
-        for command in b"abort\n", b"begin strict\n":
+        for command in b"abort\n", b"begin\n":
             os.write(control, command)
         mount.append(f"{files}/topics/{name}/0", b"whole\n")
         os.write(control, b"commit\n")
@@ -41,18 +40,9 @@ def fence(mount: Node) -> None:
 
 # The writer's mount rejects the first message, and the coordinator the second.
 HUGE, LARGE = b"x" * 1044481, b"x" * 2000
-for brokers, client in ((TOPICFS, TOPICFS), (release("47e0a9ce"), TOPICFS),
-                        (TOPICFS, release("47e0a9ce"))):
-    finalize = "auto" if client == TOPICFS else "manual"
-    cluster = Cluster("--set", "message.max.bytes=1000", "--set", "upgrade.finalize=" + finalize,
-                      nodes=(1,), listed=(1,))
-    cluster[1].install(brokers)
-    mounted = Mount("client", [cluster[1].port])
-    mounted.install(client)
-    with cluster, mounted:
-        attempt(mounted, "large", LARGE)
-        if client == TOPICFS:
-            fence(mounted)
-            attempt(mounted, "huge", HUGE)
-            attempt(mounted, "reloaded", HUGE, reloads=True)
-    cluster[1].wipe()
+with (Cluster("--set", "message.max.bytes=1000", nodes=(1,), listed=(1,)) as cluster,
+      Mount("client", [cluster[1].port]) as mounted):
+    attempt(mounted, "large", LARGE)
+    fence(mounted)
+    attempt(mounted, "huge", HUGE)
+    attempt(mounted, "reloaded", HUGE, reloads=True)

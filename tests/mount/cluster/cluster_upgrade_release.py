@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-# A cluster of release 0.4.0 is upgraded under load, one process at a time: one broker by a clean
-# stop, one by a reload, one after kill -9, then the gateways, and last a client-only mount. With
-# upgrade.finalize=manual, it is then downgraded in the same way, and upgraded again without that
-# setting. It has tiered topics, a queue, users, ACLs and spread coordinators. One Kafka transaction
-# stays open throughout. Nothing is lost, duplicated or reordered.
+# A cluster of release 0.5.0 is upgraded under load, one process at a time: one broker by a clean
+# stop, one by a reload, one after kill -9, then the Kafka gateways, and last a client-only mount.
+# With upgrade.finalize=manual, it is then downgraded in the same way, and upgraded again without
+# that setting. It has tiered topics, a queue, users, ACLs and spread coordinators. One Kafka
+# transaction stays open throughout, and the HTTP gateways and commands of both releases are used
+# after every step. Nothing is lost, duplicated or reordered.
 import contextlib
 import os
 import re
@@ -15,9 +16,9 @@ from openmetrics import read_metrics
 from t import (CASE_DIR, TOPICFS, Child, assert_eq, assert_errno, opened, pause, run, skip,
                wait_until)
 from three import Cluster, Mount, Node, free_ports, release
+from web import Web
 
-OLD, WIRE_VERSION = release("47e0a9ce"), 11
-NEW_FORMAT = ("groups/g/config", b"commit=shell\n")
+OLD, WIRE_VERSION = release("4d202322"), 12
 STORE = CASE_DIR + "/store"
 OPTIONS = ("--set", f"remote.storage.url=file://{STORE}",
            "--set", "log.retention.check.interval.ms=500",
@@ -26,8 +27,8 @@ TIERED = "segment.bytes=65536\nlocal.retention.bytes=0\nremote.storage.enable=tr
 DATA_TOPIC = "__topicfs_transaction_data"
 PASSWORD = "correct-horse"
 ANNA, BOB = 1001, 1002
-# The modes let anna write to no topic, and let bob read all of them.
-ACLS = b"allow User:anna write topic *\ndeny User:bob read topic t\n"
+# The modes give anna's login no access to a topic, and let bob's account read all of them.
+ACLS = b"allow User:anna read topic *\nallow User:anna write topic *\ndeny User:bob read topic t\n"
 
 
 def start_gateway(node: Node, binary: str) -> None:
@@ -56,6 +57,23 @@ def extend_transaction(node: Node) -> None:
         assert_eq(0, settled(lambda i=i: producer.produce(i, staged[i])), f"batch {i}")
 
 
+def use_programs(node: Node) -> None:
+    """The releases take turns to continue one event stream, and to append with a command."""
+    for binary, web in webs.items():
+        published.append(b"v%d" % len(published))
+        with contextlib.closing(web.another()) as client:
+            answer = client.post("topics/events/messages", {"value": published[-1].decode()})
+            assert_eq(201, answer.status, f"{answer!r}")
+            body = client.get("topics/events/messages?from=earliest&to=latest",
+                              Accept="text/event-stream", **{"Last-Event-ID": event_ids[-1]}).body
+        assert_eq(published[-1:], re.findall(rb'"value":"(\w+)"', body), f"{body!r}")
+        event_ids.append(re.findall(r"^id: (.+)", body.decode(), re.MULTILINE)[-1])
+        run(binary, "file", node.mnt, "write", "topics/copies/0", stdin=published[-1] + b"\n",
+            cwd="/")
+        assert_eq(published, run(binary, "file", node.mnt, "cat", "topics/copies/0",
+                                 cwd="/").split())
+
+
 def is_in_sync(node: Node) -> bool:
     pause(0.2)
     return all(re.search(rb" isr=\d,\d,\d ", line)
@@ -67,15 +85,22 @@ def settle(node: Node) -> None:
     wait_until(lambda: is_in_sync(node), 120, "all replicas are in sync")
     load.wait_for_progress()
     extend_transaction(node)
+    use_programs(node)
     for each in (*cluster, mount):
         assert_eq(b"before\n", read_as(ANNA, each))
         assert_errno("EACCES", read_as, BOB, each)
 
 
 def reload(node: Node) -> None:
-    with opened(node.path("topics/t/0"), os.O_RDONLY) as fd:
+    """Open files and an incomplete line survive the change of the release."""
+    with (opened(node.path("topics/t/0"), os.O_RDONLY) as reader,
+          opened(node.path("topics/pieces/0"), os.O_WRONLY | os.O_APPEND) as writer):
+        os.write(writer, b"paid 123")
         node.reload()
-        assert_eq(b"before\n", os.read(fd, 7), "a file stays open through the upgrade")
+        assert_eq(b"before\n", os.read(reader, 7))
+        os.write(writer, b"456\n")
+    reloaded.append(node)
+    assert_eq(b"paid 123456\n" * len(reloaded), node.read("topics/pieces/0"))
 
 
 def is_finalized(node: Node) -> bool:
@@ -95,8 +120,7 @@ def roll(binary: str, *options: str) -> None:
         start_gateway(node, binary)
         extend_transaction(node)
     assert_eq(access, (mount.read("cluster/users"), mount.read("cluster/acls")))
-    if binary == TOPICFS:
-        assert_errno("ENOTSUP", one.append, *NEW_FORMAT)
+    assert not any(map(is_finalized, cluster)), "the mount or the setting prevents that"
     mount.install(binary)
     reload(mount)
     mount.assert_runs_installed()
@@ -130,13 +154,17 @@ mount = Mount("client", [node.port for node in cluster], *OPTIONS[:2])
 addresses = {node: f"127.0.0.1:{port}" for node, port in zip(cluster, free_ports(3))}
 gateways: dict[Node, Kafka] = {}
 staged: list[bytes] = []
+published: list[bytes] = []
+event_ids = [""]
+reloaded: list[Node] = []
 for each in (*cluster, mount):
     each.install(OLD)
 with cluster, mount, contextlib.ExitStack() as stack:
     stack.callback(lambda: [gateway.kill() for gateway in gateways.values()])
     one.append("cluster/users", f"anna uid={ANNA} password={PASSWORD}\nbob uid={BOB}\n".encode())
     one.append("cluster/acls", ACLS)
-    os.mkdir(one.path("topics/t"))
+    for name in "t", "pieces", "events", "copies":
+        os.mkdir(one.path("topics/" + name))
     one.append("topics/t/0", b"before\n")
     os.mkdir(one.path("groups/g"))
     one.append("groups/g/commit", b"t 0 0\n")
@@ -146,6 +174,8 @@ with cluster, mount, contextlib.ExitStack() as stack:
     access = one.read("cluster/users"), one.read("cluster/acls")
     for each in cluster:
         start_gateway(each, OLD)
+    webs = {binary: stack.enter_context(Web(mount=node.mnt, binary=binary))
+            for binary, node in ((OLD, cluster[2]), (TOPICFS, cluster[3]))}
     producer = Transactional(connect(one), b"open", timeout_ms=900_000)
     for request in (producer.begin, producer.add_offsets, lambda: producer.offsets(1)):
         assert_eq(0, settled(request))
@@ -165,7 +195,9 @@ with cluster, mount, contextlib.ExitStack() as stack:
     load.add_consumer()
     wait_for_eviction()
     wait_until(lambda: all(map(is_finalized, cluster)), 60, "the automatic step")
-    one.append(*NEW_FORMAT)
+    # The old Kafka gateway also works after finalizing.
+    gateways[one].stop()
+    start_gateway(one, OLD)
     settle(one)
 
     assert_eq(b"0", mount.read("groups/g/offsets/t/0").split()[0])

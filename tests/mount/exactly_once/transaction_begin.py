@@ -51,7 +51,8 @@ with Broker() as broker:
                 assert_errno("EINVAL", os.write, control, b"commit\n")
                 assert_errno("ECANCELED", os.write, control, b"commit\n")
                 say(control, "abort\n")
-        say(control, "begin strict\n")
+        assert_errno("EINVAL", say, control, "begin strict\n")
+        say(control, "begin\n")
         # Plain lines, a line without a newline, a keyed record and JSON, to partitions of two
         # topics.
         put("a/0", b"one\ntwo\n")

@@ -103,6 +103,9 @@ with Broker():
         for check in check_read_ahead, check_shells, check_bytes, check_poll, check_named_modes:
             check(each)
     assert "commit=shell\n" in get("g0/config")
+    for value, wanted in ("next-read", "next-read"), ("", "shell"):
+        put("g0/config", f"commit={value}\n")
+        assert f"commit={wanted}\n" in get("g0/config")
     if "TOPICFS_FOLLOWER" not in os.environ:
         path = os.path.relpath(new_stream("#"), MNT)
         assert_eq((1, b""), run(TOPICFS, "file", DATA, "cat", path, status=None))

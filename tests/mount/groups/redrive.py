@@ -55,7 +55,7 @@ def check_records():
 
 
 def check_stored_offsets():
-    """The console of 0.4.0 has left these."""
+    """The console of release 0.4.0 stored its progress in this form."""
     make_topic("old")
     make_topic("old.dlq")
     add_letters("old.dlq", *(("old", str(n)) for n in range(11)))

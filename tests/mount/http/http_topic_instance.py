@@ -7,7 +7,7 @@ from t import *
 from web import *
 
 ACCEPT = {"Accept": "text/event-stream"}
-EVENTS = ACCEPT | {"Last-Event-ID": "0:1"}  # as release 0.4.0 wrote it
+EVENTS = ACCEPT | {"Last-Event-ID": "0:1"}  # an older format, without the topic's identity
 READS = (("messages?partition=0&offset=1", {}), ("messages?to=latest", EVENTS),
          ("keys/k/messages?offset=1", {}), ("keys/k/messages?to=latest", EVENTS))
 
@@ -94,7 +94,6 @@ def check(current, value, other):
 
 with Broker(), Web() as web:
     old = create("old")
-    wait_until(lambda: b"topic_instance" in read("t/status"), 30, "the cluster has finalized")
     old_ids = first_ids()
     assert_eq(os.stat(topic("t")).st_ino, int(old, 16))
     os.rmdir(topic("t"))

@@ -86,7 +86,9 @@ with Cluster(*OPTIONS) as cluster, contextlib.ExitStack() as stack:
     change("", {SIZE: "2000"})
     assert_eq(0, client.alter("", (SIZE, SET, "5"), kind=BROKER, dry=True))
     for resource, name, value in (("", "log.retention.hours", "1"), ("", "log.roll.ms", "0"),
-                                  ("1", "log.cleanup.policy", "compact")):
+                                  ("1", "log.cleanup.policy", "compact"),
+                                  ("1", "log.retention.ms", "1"),
+                                  ("", "delete.topic.enable", "true")):
         assert_eq(BAD_REQUEST, client.alter(resource, (SIZE, SET, "5"), (name, SET, value),
                                             kind=BROKER), name)
     check_overrides()

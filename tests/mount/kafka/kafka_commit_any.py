@@ -58,7 +58,6 @@ with Broker() as broker:
         assert_eq(f"{2**63 - 1} two\\x0alines\\x00\n", get(name + "/offsets/t/0"))
         assert_eq(["0"], os.listdir(group(name + "/offsets/t")))
         assert_errno("EINVAL", put, name + "/commit", "u 0 9\n")
-        assert_errno("EINVAL", put, name + "/kafka-offsets", "u 0 1\n")
 
         for name, first in (("reached", b"four\n"), ("none", b"one\ntwo\nthree\nfour\n")):
             with opened(group(name + "/topics/u@commit=next-read"), os.O_RDONLY) as fd:

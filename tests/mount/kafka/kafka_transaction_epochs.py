@@ -153,7 +153,6 @@ with Broker() as broker:
         check_older_protocol()
 with Cluster() as cluster, Kafka(mount=cluster[1].mnt) as kafka:
     one = cluster[1]
-    wait_until(lambda: all(b"gateways=new" in n.read("cluster/controller") for n in cluster), 30)
     os.mkdir(one.path("topics/t"))
     check_delayed_requests(b"failover", fail_over, lambda: one.read("topics/t/0"))
     check_delayed_requests(b"spread", spread, lambda: one.read("topics/t/0"))

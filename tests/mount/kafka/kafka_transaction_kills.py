@@ -133,7 +133,6 @@ with Cluster() as three, concurrent.futures.ThreadPoolExecutor() as pool:
         for n, port in zip(NODES, free_ports(3))
     }
     addresses = ",".join(k.address for k in kafka.values())
-    wait_until(lambda: all(b"gateways=new" in n.read("cluster/controller") for n in three), 30)
     running = [pool.submit(run_librdkafka, name, addresses) for name in NAMES[:2]]
     running.append(pool.submit(run_java, addresses))
     try:

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import Any
 
 from clients import Kafka
-from java_apps import KafkaCluster, Program, has_transaction_version_2
+from java_apps import KafkaCluster, Program
 from t import CASE_DIR, allow_log, assert_eq, wait_until
 from three import NODES, Cluster, free_ports
 
@@ -187,7 +187,6 @@ allow_log(".")
 with Cluster() as three, contextlib.ExitStack() as tools:
     kafka = KafkaCluster(three, {n: Kafka(mount=three[n].mnt, listen=f"127.0.0.1:{port}")
                                  for n, port in zip(NODES, free_ports(3))})
-    wait_until(lambda: all(map(has_transaction_version_2, kafka.gateways.values())), 30)
     kafka.create("in", PARTITION_CNT)
     kafka.create("out", PARTITION_CNT)
     run_tools(kafka, tools)

@@ -31,11 +31,13 @@ alerts = re.findall(r'(?:# health: |topicfs_health_problems\{name=")([a-z-]+).*?
                     rules, re.S)
 assert_eq(set(), set(levels.items()) ^ set(alerts), "names and levels of the alert rules")
 
-listed = set(re.findall(r"^\w+\.py", text_of(SOURCE + "/tests/mount/cases"), re.M))
+# Only the data of an older release has `logins-open`, so the golden cases count too.
 tested = set()
-for case in glob.glob(SOURCE + "/tests/mount/*/*.py"):
-    if os.path.basename(case) in listed:
-        code = text_of(case)
-        tested |= (set(re.findall(r'await_problem\(\s*"([a-z-]+)"', code))
-                   & set(re.findall(r'await_clear\(\s*"([a-z-]+)"', code)))
+for layer, pattern in ("mount", "*/*.py"), ("golden", "*.py"):
+    listed = set(re.findall(r"^\w+\.py", text_of(f"{SOURCE}/tests/{layer}/cases"), re.M))
+    for case in glob.glob(f"{SOURCE}/tests/{layer}/{pattern}"):
+        if os.path.basename(case) in listed:
+            code = text_of(case)
+            tested |= (set(re.findall(r'await_problem\(\s*"([a-z-]+)"', code))
+                       & set(re.findall(r'await_clear\(\s*"([a-z-]+)"', code)))
 assert_eq(set(), set(levels) ^ tested, "names that a case sees appear and clear")

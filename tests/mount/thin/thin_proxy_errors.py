@@ -5,7 +5,7 @@ from proxies import Proxy, read_head, relay, respond, tls_server
 from thin import *
 
 PROBLEM = "Content-Type: application/problem+json\r\n"
-# As a gateway of 0.4.0 sends it.
+# The field "outcome" shows that a gateway has sent it.
 REJECTION = ('{"type":"about:blank","title":"Unauthorized","status":401,"detail":"invalid token",'
              '"outcome":"not_done"}\n')
 FOREIGN = '{"type":"about:blank","status":401,"detail":"no session"}'

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A take-over stops the old cluster, also one of release 0.4.0, and rejects a swept snapshot. A
-restore test never becomes the backup, and can be removed."""
+"""A take-over stops the old cluster, and rejects a swept snapshot. A restore test never becomes
+the backup, and can be removed."""
 import glob
 import shlex
 import shutil
@@ -14,10 +14,6 @@ FORGETFUL = (*OPTIONS, "--set", "remote.snapshot.retention.ms=0",
              "--set", "log.retention.check.interval.ms=20")
 TEXT = b"".join(b"%099d\n" % i for i in range(50))
 CLAIM = f"{2 ** 62:020}"
-
-
-class OldBroker(Broker):
-    binary = release("47e0a9ce")
 
 
 def tool(*argv, status=0):
@@ -50,35 +46,35 @@ def switch(old_name, new_name):
     os.rename(f"{CASE_DIR}/{new_name}", DATA)
 
 
-def begin(kind=Broker):
+def begin():
     """Leaves a backed-up cluster in DATA, and returns its ID."""
     for name in (STORE, DATA, "old", "new", "test"):
         shutil.rmtree(os.path.join(CASE_DIR, name), ignore_errors=True)
     os.mkdir(STORE)
-    with kind(*OPTIONS):
+    with Broker(*OPTIONS):
         make_topic("t", 1, "remote.storage.enable=true", "remote.upload.interval.ms=20")
         append("t/0", TEXT)
         await_records(50)
     return tool("verify", URL).split("snapshot: ")[1][:32]
 
 
-def check_suspended(kind=Broker):
+def check_suspended():
     """The broker has every reason to delete objects."""
     objects = in_store("*/topics/*/*/*/*")
     expect_log("uploads and deletions are suspended")
-    with kind(*FORGETFUL):
+    with Broker(*FORGETFUL):
         os.rmdir(topic("t"))
         wait_until(lambda: errors_lines("suspended"), what="the suspension")
         assert b"\ntopicfs_remote_suspended 1\n" in read("../metrics")
     assert_eq(objects, in_store("*/topics/*/*/*/*"))
 
 
-def a_returning_predecessor_stops(kind):
-    begin(kind)
+def a_returning_predecessor_stops():
+    begin()
     said = restore("new", "--take-over", "--yes", "--set", "remote.storage.endpoint=http://s3.test")
     assert_eq(["--data", f"{CASE_DIR}/new", *OPTIONS[:2], "--set",
                "remote.storage.endpoint=http://s3.test"], shlex.split(said.split(" with ")[-1]))
-    check_suspended(kind)
+    check_suspended()
     switch("old", "new")
     with Broker(*OPTIONS):
         assert_eq(TEXT, read("t/0"))
@@ -199,8 +195,7 @@ def a_lost_manifest_is_rebuilt():
         assert_eq(TEXT + b"new\n", read("t/0"))
 
 
-a_returning_predecessor_stops(Broker)
-a_returning_predecessor_stops(OldBroker)
+a_returning_predecessor_stops()
 a_running_predecessor_stops()
 any_broker_that_finds_the_claim_stops_the_others()
 a_swept_snapshot_is_rejected()

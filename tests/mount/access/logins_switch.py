@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-# After an upgrade, logins keep their access, and `health` says so until an administrator chooses.
-# `logins private` then applies on every broker, also to a thin mount's open files and listings.
+# A change from `logins open` to `logins private` applies on every broker, also to a thin mount's
+# open files and listings.
 import os
 
 from clients import Kafka, short
-from health import await_clear, await_problem, problems
+from health import await_problem
 from kafka_wire import Connection, array, pack
 from logins import set_logins
 from quotas import prepare_users
-from t import CASE_DIR, TOPICFS, assert_eq, assert_errno, opened, wait_until
+from t import CASE_DIR, assert_eq, assert_errno, opened
 from thin import Gateway, ThinMount
-from three import Cluster, release
+from three import Cluster
 
 DIRECTORIES = "topics", "groups", "schemas", "transactions"
 BROKER = 4
@@ -34,29 +34,21 @@ def check_private(mount: ThinMount) -> None:
 
 prepare_users()
 os.umask(0o022)
-cluster = Cluster(nodes=(1, 2), listed=(1, 2))
-for node in cluster:
-    node.install(release("47e0a9ce"))
-with cluster:
+with Cluster(nodes=(1, 2), listed=(1, 2)) as cluster:
     first, second = cluster
     for directory in DIRECTORIES:
         os.mkdir(first.path(directory + "/secret"))
     first.append("topics/secret/0", b"record\n")
-    for node in cluster:
-        node.install(TOPICFS)
-        node.reload()
-    for node in cluster:
-        wait_until(lambda node=node: b"logins=upgraded" in node.read("cluster/overrides"), 30)
-    assert "logins-open" not in str(problems(first.mnt))
+    set_logins("open", first.mnt)
+    cluster.converge("secret")
     with (Gateway(data=CASE_DIR + "/data2") as gateway,
           ThinMount("thin", gateway.url, uid=1001) as thin):
         assert_eq([["secret"]] * len(DIRECTORIES), names_on(thin))
-        await_problem("logins-open", "cluster", mount=first.mnt)
         # This request replaces all other dynamic settings.
         with Kafka(mount=first.mnt) as kafka:
             Connection(kafka.port).ask(33, 0, array(pack("b", BROKER) + short(b"") + array()) +
                                        b"\0")
-        assert b"logins=upgraded" in first.read("cluster/overrides")
+        assert b"logins=open" in first.read("cluster/overrides")
 
         with opened(thin.path("topics/secret/0"), os.O_RDONLY) as fd:
             assert_eq(b"record\n", os.read(fd, 7))
@@ -64,7 +56,6 @@ with cluster:
             first.append("topics/secret/0", b"later\n")
             cluster.converge("secret")
             assert_errno("EACCES", os.read, fd, 100)
-        await_clear("logins-open", mount=first.mnt)
 
         first.append("topics/secret/config", b"min.insync.replicas=3\n")
         await_problem("under-min-isr", mount=second.mnt)
