@@ -126,13 +126,22 @@ static void print_man(void)
 	puts("io.refuse\t\ta list\n.TE");
 }
 
-static void print_versions(const struct setting *table, unsigned cnt)
+/* A table without rows gets no header either. */
+static void print_version(const char *prefix, const char *name, unsigned since, bool *has_header)
+{
+	if (since <= WIRE_OLDEST)
+		return;
+	if (!*has_header)
+		puts("| Setting | Wire version |\n|---|---|");
+	*has_header = true;
+	printf("| %s`%s` | %u |\n", prefix, name, since);
+}
+
+static void print_versions(const struct setting *table, unsigned cnt, bool *has_header)
 {
 	for (const struct setting *s = table; s < table + cnt; s++) {
-		if (s->since > WIRE_OLDEST)
-			printf("| `%s` | %u |\n", s->name, s->since);
-		if (s->override_since > WIRE_OLDEST)
-			printf("| A dynamic `%s` | %u |\n", s->broker_name, s->override_since);
+		print_version("", s->name, s->since, has_header);
+		print_version("A dynamic ", s->broker_name, s->override_since, has_header);
 	}
 }
 
@@ -150,9 +159,10 @@ static bool print_section(const char *line)
 	if (strstr(line, "settings-page man"))
 		print_man();
 	if (strstr(line, "settings-page versions")) {
-		puts("| Setting | Wire version |\n|---|---|");
-		print_versions(topic_settings, TOPIC_SETTING_CNT);
-		print_versions(group_setting_table, GROUP_SETTING_CNT);
+		bool has_header = false;
+
+		print_versions(topic_settings, TOPIC_SETTING_CNT, &has_header);
+		print_versions(group_setting_table, GROUP_SETTING_CNT, &has_header);
 	}
 	return strstr(line, "settings-page ");
 }
