@@ -37,7 +37,7 @@ list-folders:
 	@printf '%s\n' \
 		$(foreach f,$(FOLDERS),'$(f) $(if $(filter $(f),$(PURE)),pure,-) $($(f)_USES)')
 
-# For tests/lib/affected.py.
+# For tests/lib/runner/affected.py.
 .PHONY: list-checks
 list-checks:
 	@printf '%s\n' $(foreach f,$(FOLDERS),'$(f) $($(f)_CHECKS)')

@@ -4,10 +4,13 @@ include packaging/mk/test_programs.mk
 
 .PHONY: setup-test
 setup-test:
+	@packaging/tools/can-test
 	@packaging/tools/setup build test
-.PHONY: setup-languages
-setup-languages: setup-test
-	@packaging/tools/setup languages
+.PHONY: setup-lint setup-slow
+setup-lint: setup-test
+	@packaging/tools/setup lint
+setup-slow: setup-test
+	@packaging/tools/setup slow languages
 # The tests run in this environment, which also has ruff and mypy. lz4 and the confluent-kafka of
 # Quix Streams have no build for Python 3.15 yet.
 PYTHON := python$(file <.python-version)
@@ -130,7 +133,7 @@ $(KUBERNETES) $(S3_SERVERS) $(TRAEFIK):
 setup-kubernetes: $(KUBERNETES) $(KAFKA) build/kafka-java/installed setup-containers
 	@packaging/tools/setup kubernetes
 .PHONY: setup-containers
-setup-containers: setup-test
+setup-containers: setup-slow
 	@packaging/tools/setup containers
 
 # The release that a cluster is upgraded from, built from this repository's history. It is not
@@ -151,7 +154,7 @@ build/release/%/build/topicfs:
 		mv "$$cache.$$$$" "$$cache" || echo 'topicfs: release $* is not cached' >&2
 
 .PHONY: screenshots
-screenshots: setup-test ## regenerate the console screenshots in docs/pictures
+screenshots: setup-slow ## regenerate the console screenshots in docs/pictures
 	@$(MAKE) --no-print-directory -s all
 	@mkdir -p docs/pictures
 	@packaging/tools/screenshots $(B)/topicfs docs/pictures
@@ -174,30 +177,31 @@ settings-page: $(B)/tests/mount/settings_page ## regenerate the manual's tables 
 	@for page in $$(grep -rlE '^(<!--|\.\\") settings-page' docs); do \
 		$< <"$$page" >$(B)/page && cp $(B)/page "$$page" || exit; done
 
-SUITE = tests/lib/suite --make '$(MAKE)'
+RUN = tests/lib/runner/run --topicfs $(B)/topicfs --keep build/test-logs --verbose
+SUITE = tests/lib/runner/suite --make '$(MAKE)'
 # Builds its goals in parallel. One more job than cores compiles while another one downloads.
 PARALLEL = $(MAKE) --no-print-directory -s -j$$(($$(nproc) + 1))
 SHORT = $(SUITE) --short $(if $(SEED),--seed '$(SEED)')
 cluster_LAYERS := mount-follower mount-remote mount-thin
 
 .PHONY: test test-slow test-all test-tools slow-tools
-test-tools: $(RUFF) $(AXE) $(KAFKA) $(REGISTRY) $(PROMTOOL)
-slow-tools: test-tools setup-languages $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES) $(UUTILS)
-slow-tools: $(NGINX)
+test-tools: $(RUFF) $(KAFKA) $(REGISTRY)
+slow-tools: test-tools setup-slow $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES) $(UUTILS)
+slow-tools: $(AXE) $(PROMTOOL) $(NGINX)
 test: setup-test ## run the fixed set of tests; [SEED=1]
 	@$(PARALLEL) test-tools build-mount
 	@$(SHORT) --plain --except lint mount mount-refused $(cluster_LAYERS) golden tidy unit sim
 
-test-slow: setup-test ## run the slow mount cases, linters, sanitizers, fuzzers and faults; [SEED=1]
+test-slow: setup-slow ## run the slow mount cases, linters, sanitizers, fuzzers and faults; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount
 	@$(SHORT) --omitted mount tidy unit fuzz sim fault
 
-test-all: setup-test ## cover `test` and `test-slow`, in less time than both; [SEED=1]
+test-all: setup-slow ## cover `test` and `test-slow`, in less time than both; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount
 	@$(SHORT) --all-cases mount mount-refused $(cluster_LAYERS) golden tidy unit fuzz sim fault
 
 .PHONY: check
-check: setup-test ## run tidy and the tests closest to the changes since [BASE=main], in 3 minutes
+check: setup-lint ## run tidy and the tests closest to the changes since [BASE=main], in 3 minutes
 	@$(PARALLEL) test-tools all
 	@$(SHORT) --affected --base '$(BASE)' tidy
 
@@ -211,7 +215,7 @@ check-schemas: $(B)/tests/schemas/suite ## run the JSON Schema test suite in SUI
 
 .PHONY: check-formats
 check-formats: $(B)/tests/schemas/convert $(ORACLES)
-check-formats: setup-test ## compare with protoc and fastavro; also the .proto files in [PROTO_DIR=]
+check-formats: setup-slow ## compare with protoc and fastavro; also the .proto files in [PROTO_DIR=]
 	@PYTHONPATH=build/format-oracles tests/schemas/oracles.py $(B)/tests/schemas/convert \
 		$(PROTO_DIR)
 
@@ -224,7 +228,7 @@ case-tools: $(if $(findstring thin,$(CASE)),$(NGINX))
 case-tools: $(if $(findstring metrics,$(CASE)),$(PROMTOOL))
 case-tools: $(if $(findstring data_tools,$(CASE)),$(DATA_TOOLS))
 case-tools: $(if $(call case_names,4d202322),$(RELEASES))
-case-tools: $(if $(findstring languages,$(CASE)),setup-languages)
+case-tools: $(if $(call case_names,^\# flags:.* slow),setup-slow)
 case-tools: $(if $(call case_names,uutils),$(UUTILS))
 case-tools: $(if $(CASE),,slow-tools)
 check-mount: case-tools
@@ -248,9 +252,8 @@ check-thin: setup-test ## run the quick mount cases, or [CASE=name], on a thin m
 .PHONY: check-containers
 check-containers: setup-kubernetes
 check-containers: image ## test the image, the compose files and the Helm chart, or [CASE=name]
-	@for case in $(or $(CASE),$$(grep -o '^container_[a-z]*' tests/mount/cases_long)); do \
-		tests/lib/run --layer containers --topicfs $(B)/topicfs --keep build/test-logs \
-			--verbose --case "$$case" tests/mount/cases_long || exit; done
+	@for case in $(or $(CASE),$$(basename -s .py tests/mount/containers/container_*.py)); do \
+		$(RUN) --layer containers --case "$$case" --on long tests/mount || exit; done
 
 build/root-%/complete: packaging/tools/root
 	@packaging/tools/root $* $(@D) fuse3 libnss-extrausers
@@ -276,27 +279,27 @@ check-arm64: long-arm64 ## cross-build for arm64, and test under qemu-user; [SEE
 	@tests/arm64/run --seed '$(or $(SEED),1)'
 endif
 
-# What the parts of tests/lib/long need.
+# What the parts of tests/lib/runner/long need.
 .PHONY: long-java long-hosts long-containers long-broken long-proxies
 long-proxies: $(NGINX) $(HAPROXY) $(TRAEFIK)
 check-containers long-containers: $(TESTCONTAINERS)
 # Objects are compiled once here, instead of in each copy of the tree.
-long-broken: setup-test
+long-broken: setup-slow
 	@$(PARALLEL) slow-tools build-mount \
 		$(call obj,$(all_TESTS:tests/fuzz/%=) $(filter tests/sim/%,$(other_SRC)))
 long-java: $(KAFKA_JAVA) $(QUIX) $(RELEASES)
 long-containers: setup-kubernetes image
 long-hosts: build/kafka-java/installed build/linear
 # Checks a history with Porcupine.
-build/linear: $(addprefix tests/mount/hosts/linear/,main.go go.mod go.sum) | setup-languages
+build/linear: $(addprefix tests/mount/hosts/linear/,main.go go.mod go.sum) | setup-test
 	@cd $(<D) && go build -buildvcs=false -o '$(CURDIR)/$@' .
 
 .PHONY: check-long
 check-long: ## run the parts of the long run that have not passed yet, or [PART=name]; [SEED=n]
-	@tests/lib/long --make '$(MAKE)' $(if $(SEED),--seed '$(SEED)') $(PART)
+	@tests/lib/runner/long --make '$(MAKE)' $(if $(SEED),--seed '$(SEED)') $(PART)
 
 .PHONY: fuzz
-fuzz: setup-test ## run each fuzzer, or only [CASE=name], for [SECONDS=60]
+fuzz: setup-slow ## run each fuzzer, or only [CASE=name], for [SECONDS=60]
 	@$(SUITE) $(if $(CASE),--case '$(CASE)') --fuzz-seconds '$(or $(SECONDS),60)' fuzz
 
 .PHONY: soak
@@ -304,9 +307,8 @@ soak: setup-test $(KAFKA) ## run each soak test for [MINUTES=10]; [CASE=mount] o
 	@packaging/tools/need tests/soak/run 'there is no soak test to run'
 	@$(MAKE) --no-print-directory -s all
 	@[ '$(CASE)' = kafka ] || TOPICFS=$(B)/topicfs tests/soak/run '$(or $(MINUTES),10)'
-	@[ '$(CASE)' = mount ] || tests/lib/run --layer soak --topicfs $(B)/topicfs --verbose \
-		--keep build/test-logs --env 'TOPICFS_MINUTES=$(or $(MINUTES),10)' \
-		--env 'TOPICFS_SEED=$(SEED)' tests/soak/cases
+	@[ '$(CASE)' = mount ] || $(RUN) --layer soak --env 'TOPICFS_MINUTES=$(or $(MINUTES),10)' \
+		--env 'TOPICFS_SEED=$(SEED)' tests/soak
 
 # Run this only if the format changes. The stored files must stay as older builds wrote them.
 .PHONY: golden-files
@@ -328,8 +330,8 @@ broken: long-broken ## check that tests catch the known bugs near the changes si
 	@tests/broken/run --changed '$(BASE)'
 
 .PHONY: tidy
-tidy: setup-test $(RUFF) ## check layering, banned calls, lengths, format and lints
-	@$(SUITE) tidy
+tidy: setup-lint $(RUFF) ## check layering, banned calls, lengths, format and lints
+	@$(SUITE) --warnings tidy
 
 compile_commands.json: always ## write the compilation database for editors
 	@printf '%s\n' $(all_SRC) $(all_TESTS) | jq -Rn --arg directory "$$PWD" \
@@ -354,7 +356,7 @@ coverage: setup-test ## report line coverage per file, for the tests that need n
 	@$(SUITE) --coverage unit $(if $(sim_TESTS),sim) $(if $(fault_TESTS),fault)
 	@packaging/tools/coverage build-coverage $(wildcard $(all_SRC))
 
-# For tests/lib/suite, tests/tidy/tidy and tests/tidy/lint.
+# For tests/lib/runner/suite, tests/tidy/tidy and tests/tidy/lint.
 .PHONY: list-flags list-sources list-unit list-sim list-fault list-fuzz
 list-flags:
 	@printf '%s\n' $(filter -std=%,$(CFLAGS)) $(CPPFLAGS)

@@ -1,6 +1,6 @@
 # How the test programs are linked.
 
-include $(patsubst %,tests/%/module.mk,lib sim fault fuzz mount golden schemas bench arm64)
+include $(patsubst %,tests/%/module.mk,lib/fixtures sim fault fuzz mount golden schemas bench arm64)
 
 unit_tests = $(addprefix tests/unit/$(1)/,$($(1)_TESTS))
 unit_TESTS := $(foreach f,$(FOLDERS),$(call unit_tests,$(f)))
@@ -16,10 +16,18 @@ $(call bin,$(2)): $(B)/%: $(B)/%.o $(TESTLIB) $(call archives,$(1))
 endef
 $(foreach f,$(FOLDERS),$(if $($(f)_TESTS),$(eval $(call test_rule,$(f),$(call unit_tests,$(f))))))
 $(eval $(call test_rule,daemon, \
-	$(filter-out $(world_TESTS) $(memory_TESTS),$(sim_TESTS) $(fault_TESTS))))
-$(call bin,$(cluster_TESTS)): $(call obj,tests/sim/lib/simmount.c $(simcluster_SRC))
-$(call bin,$(simprograms_TESTS)): $(call obj,$(simprograms_SRC))
-$(call bin,$(simprograms_TESTS)): private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
+	$(filter-out $(world_TESTS) $(memory_TESTS) $(rule_scripts),$(sim_TESTS) $(fault_TESTS)) \
+	tests/sim/rules/main.c))
+RULES := $(B)/tests/sim/rules/main
+$(RULES): $(rule_scripts:%.c=$(B)/%.named.o)
+$(RULES): private LDFLAGS += '-Wl,--export-dynamic-symbol=main_of_*'
+$(rule_scripts:%.c=$(B)/%.named.o): %.named.o: %.o
+	$(TOOL_PREFIX)objcopy --redefine-sym main=main_of_$(*F) $< $@
+$(call bin,$(rule_scripts)): $(RULES)
+	ln -sf $(notdir $(RULES)) $@
+$(call bin,$(cluster_TESTS)) $(RULES): $(call obj,tests/sim/lib/simmount.c $(simcluster_SRC))
+$(call bin,$(simprograms_TESTS)) $(RULES): $(call obj,$(simprograms_SRC))
+$(call bin,$(simprograms_TESTS)) $(RULES): private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	log_event wire_newest wire_since wire_find_link metadata_cmd_decode stopwatch_ticks)
 $(B)/tests/sim/model_plog: $(call obj,$(model_SRC))
 $(B)/tests/sim/model_groups: $(call obj,$(simgroup_SRC))
@@ -30,7 +38,7 @@ $(B)/tests/sim/mirrors/mirrors: $(call obj,$(simmirrors_SRC)) \
 # The model object store validates keys as the real client does.
 $(B)/tests/unit/replication/test_part_tier: $(B)/programs/bucket/core.a
 
-pool_TESTS := $(unit_TESTS) $(sim_TESTS) $(fault_TESTS)
+pool_TESTS := $(unit_TESTS) $(sim_TESTS) $(fault_TESTS) tests/sim/rules/main.c
 pool_WRAPS := malloc calloc aligned_alloc realloc reallocarray free
 ifneq ($(findstring address,$(SAN)),)
 $(call bin,$(pool_TESTS)): private LDFLAGS += $(addprefix -Wl$(comma)--wrap=,$(pool_WRAPS))

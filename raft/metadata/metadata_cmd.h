@@ -157,7 +157,7 @@ enum metadata_kind {
 	METADATA_TIER,	 /* tiered storage: metadata_tier.h */
 	METADATA_ACCESS, /* users, ACLs and quotas */
 	METADATA_AUDIT,
-	METADATA_NEW_GATEWAYS, /* see metadata_has_new_gateways() */
+	METADATA_NEW_GATEWAYS, /* only in logs before SINCE_COMMON_DEFAULTS */
 	METADATA_LINK,	       /* metadata_link.h */
 	/* Schemas with metadata or rules: metadata_contract.c. */
 	METADATA_SCHEMA_CONTRACT, /* SCHEMA_REGISTER with a contract */

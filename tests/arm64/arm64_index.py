@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=300
 # Podman finds an image for each architecture in the index, and loads this machine's by default.
 from container_checks import *
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=600
 # The cross-built package has arm64 programs that load with 64 KiB pages, depends on the arm64
 # libraries, and lists the broker's settings.
 import glob

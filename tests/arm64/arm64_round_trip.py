@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=300
 # An arm64 broker starts its gateways, and returns what a Kafka client has produced, with every
 # compression codec. The amd64 programs then read its data directory, and the other way round.
 import json

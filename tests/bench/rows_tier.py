@@ -8,17 +8,14 @@ import os
 import random
 import shutil
 import statistics
-import sys
 import tempfile
 import threading
 import time
 
 from rows_cluster import Cluster
 from rows_compress import logs_of, run_shell
-from sides import Failed, Mount
-
-sys.path.append(os.path.join(os.path.dirname(__file__), "..", "lib"))
-from s3_server import BUCKET, KEY, SECRET, S3Server  # noqa: E402
+from sides import Failed, Mount  # this import also makes tests/lib importable
+from s3_server import BUCKET, KEY, SECRET, S3Server
 
 LATENCY_S = 0.03
 COPIES = 3

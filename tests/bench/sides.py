@@ -4,11 +4,12 @@ import ctypes
 import os
 import re
 import signal
+import site
 import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+site.addsitedir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 from waits import Changes  # noqa: E402  pylint: disable=wrong-import-position
 
 TOUCH_LIMIT_S = 30

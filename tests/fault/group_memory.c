@@ -3,7 +3,7 @@
  * the group is what it was; done again with memory it does what it does where nothing failed.
  */
 #include "daemon/coordinators/core/group_record.h"
-#include "tests/lib/group_fixture.h"
+#include "tests/lib/fixtures/group_fixture.h"
 #include "tests/sim/lib/simmemory.h"
 
 /* ---- A group in the middle of its life ---- */

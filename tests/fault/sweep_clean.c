@@ -14,8 +14,8 @@
 #include "lib/base/log.h"
 #include "store/log/segment.h"
 #include "store/store.h"
-#include "tests/lib/mixed_batches.h"
-#include "tests/lib/part.h"
+#include "tests/lib/fixtures/mixed_batches.h"
+#include "tests/lib/fixtures/part.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>

@@ -6,7 +6,7 @@
  */
 #include "store/copy.h"
 #include "store/log/segment.h"
-#include "tests/lib/copy_fixture.h"
+#include "tests/lib/fixtures/copy_fixture.h"
 
 #define STEPS 150
 #define BATCH_MAX 4 /* most records in a batch of the leader */

@@ -13,8 +13,8 @@
 #include "daemon/core/backend/backend_topics.h"
 #include "daemon/kafka/connection.h"
 #include "lib/record/record_wire.h"
-#include "tests/lib/add_original.h"
-#include "tests/lib/part.h"
+#include "tests/lib/fixtures/add_original.h"
+#include "tests/lib/fixtures/part.h"
 #include "tests/sim/lib/simmount.h"
 
 #include <errno.h>

@@ -12,7 +12,7 @@
 #include "daemon/core/backend/backend_groups.h"
 #include "daemon/core/backend/backend_topics.h"
 #include "daemon/core/backend/backend_transactions.h"
-#include "tests/lib/part.h"
+#include "tests/lib/fixtures/part.h"
 #include "tests/sim/lib/simmount.h"
 
 #include <errno.h>

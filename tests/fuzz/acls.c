@@ -4,7 +4,7 @@
  */
 #include "raft/metadata/access/acls.h"
 
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 static void check_listing(const struct access *a, const struct acl_rule *rule)
 {

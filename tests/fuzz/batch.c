@@ -7,7 +7,7 @@
  */
 #include "lib/base/hash.h"
 #include "lib/record/format.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* The broker's configuration: what topics get from it is within the bounds of a topic's settings.
  */
 #include "daemon/config/config.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

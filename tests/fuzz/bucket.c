@@ -2,7 +2,7 @@
 #include "programs/bucket/aws/profile.h"
 #include "programs/bucket/aws/s3_text.h"
 #include "programs/bucket/core/message.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

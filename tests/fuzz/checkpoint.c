@@ -1,7 +1,7 @@
 /* Checkpoints, as they are and with hashes that fit: the valid slot of the higher number counts,
  * and what is taken is the same when it is written. */
 #include "store/checkpoint.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #include "lib/record/compressed.h"
 
 #include "lib/record/codec.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 

@@ -10,7 +10,7 @@
 #include "store/copy.h"
 #include "lib/base/log.h"
 #include "store/log/plog_impl.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* A valid event ID, in either syntax, means the same after it is encoded with a topic's identity.
  */
 #include "programs/http/event_id.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
  */
 #include "lib/protocol/thin.h"
 
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 static void check_frame(struct buf *frame, const uint8_t *data, size_t len)
 {

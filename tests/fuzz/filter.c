@@ -1,7 +1,7 @@
 /* The HTTP gateway's filter language. The input is a filter, a newline, and a record's value. */
 #include "programs/http/filter/filter.h"
 #include "lib/record/json_scan.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #include "fusefs/fs_wire.h"
 
 #include "fusefs/forward/guest_scope.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 static void check_round_trip(const struct fs_args *in)
 {

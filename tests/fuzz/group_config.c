@@ -3,7 +3,7 @@
 #include "raft/metadata/group_config.h"
 #include "lib/base/name.h"
 #include "raft/metadata/versions/table.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* A group's label that decodes must encode to the same bytes. */
 #include "lib/protocol/group_label.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

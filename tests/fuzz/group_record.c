@@ -3,7 +3,7 @@
  * to the same; a state that was loaded is one whose record loads to the same, and that settles.
  */
 #include "daemon/coordinators/core/group_record.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

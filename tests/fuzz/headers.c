@@ -1,6 +1,6 @@
 /* Headers of records in their stored form: what is taken apart is the same put together. */
 #include "lib/record/record.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

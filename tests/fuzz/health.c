@@ -1,7 +1,7 @@
 /* A broker's list of problems. Whatever it contains, each problem is printed as one line. */
 #include "daemon/core/health_list.h"
 #include "lib/base/utf8.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 static bool allows(void *ctx, const struct acl_object *on)
 {

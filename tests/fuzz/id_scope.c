@@ -1,6 +1,6 @@
 /* The restriction in a mount's certificate. A valid text survives printing and parsing. */
 #include "lib/base/id_scope.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {

@@ -8,7 +8,7 @@
  */
 #include "store/log/index.h"
 #include "lib/base/hash.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
  * anything, in bounds and in time.
  */
 #include "store/journal.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

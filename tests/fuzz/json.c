@@ -11,7 +11,7 @@
 #include "lib/record/json_scan.h"
 #include "lib/record/json_tree.h"
 #include "lib/record/jsonl.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

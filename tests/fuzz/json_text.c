@@ -3,7 +3,7 @@
 #include "lib/base/utf8.h"
 #include "lib/record/base64.h"
 #include "lib/record/json_scan.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
 #include "programs/kafka/relay/batches.h"
 #include "programs/kafka/route.h"
 #include "programs/kafka/sessions.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 #include <sys/eventfd.h>

@@ -3,7 +3,7 @@
  * is and with matching checksums. Whatever decodes must be in bounds, and must encode to the same.
  */
 #include "store/log/key_file.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #define SEED 0x1234567890abcdefULL
 #define NUMBER 1000U

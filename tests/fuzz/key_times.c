@@ -1,7 +1,7 @@
 /* A valid file `key-times` is encoded to the same bytes, and any number of marks can be added. */
 #include "replication/key_times.h"
 #include "lib/base/hash.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 static void check(const uint8_t *data, size_t len)
 {

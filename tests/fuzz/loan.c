@@ -4,7 +4,7 @@
  */
 #include "lib/protocol/stream.h"
 
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 /* An echo service, its transport, and the fuzzer's choices. */
 struct rig {

@@ -6,7 +6,7 @@
 #include "programs/http/message.h"
 
 #include "lib/record/json.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

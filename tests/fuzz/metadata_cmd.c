@@ -6,7 +6,7 @@
 #include "lib/base/name.h"
 #include "raft/metadata/metadata.h"
 #include "raft/metadata/versions/table.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * the first time. */
 #include "lib/base/hash.h"
 #include "raft/metadata/metadata.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

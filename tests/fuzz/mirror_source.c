@@ -7,7 +7,7 @@
 #include "lib/protocol/api.h"
 #include "lib/record/compressed.h"
 #include "programs/mirror/source/source.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <endian.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Names of topics and of partitions' directories, and ids as text. */
 #include "lib/base/name.h"
 #include "store/texts.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdio.h>

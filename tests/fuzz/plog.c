@@ -16,7 +16,7 @@
 #include "lib/base/log.h"
 #include "store/log/cleaner.h"
 #include "store/log/segment.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* The file of --security, then after a byte 1 a name to map and a token. No token is signed. */
 #include "programs/security/jwt.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

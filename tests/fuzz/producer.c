@@ -3,7 +3,7 @@
  */
 #include "daemon/coordinators/producers/producer.h"
 #include "daemon/coordinators/producers/producer_start.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

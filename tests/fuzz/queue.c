@@ -1,7 +1,7 @@
 /* A queue's stored records, its claims, and what is written to `ack` and `receive`. */
 #include "daemon/coordinators/core/queue_record.h"
 #include "daemon/coordinators/core/queue_request.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 

@@ -4,7 +4,7 @@
  */
 #include "raft/metadata/access/quotas.h"
 
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 static void check_listing(const struct quota *q)
 {

@@ -4,7 +4,7 @@
  */
 #include "lib/record/record_wire.h"
 
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* The records and the marks of a redrive. Whatever decodes must encode to the same again. */
 #include "daemon/coordinators/core/redrive_marks.h"
 #include "daemon/coordinators/core/redrive_record.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 static void check_records(const uint8_t *data, size_t len)
 {

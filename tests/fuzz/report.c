@@ -2,7 +2,7 @@
  * decode and encode to the same bytes again. */
 #include "lib/protocol/report.h"
 
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 static void check_report(const uint8_t *data, size_t len)
 {

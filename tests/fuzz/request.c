@@ -8,7 +8,7 @@
 #include "lib/base/name.h"
 #include "lib/base/pattern.h"
 #include "lib/base/utf8.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

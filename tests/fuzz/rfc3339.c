@@ -1,6 +1,6 @@
 /* RFC 3339 times: le64 milliseconds and back, and the whole input as text. */
 #include "lib/base/rfc3339.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

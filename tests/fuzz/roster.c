@@ -3,7 +3,7 @@
  * loads must encode to one that loads too, and that then stays the same.
  */
 #include "daemon/coordinators/core/kafka/roster_impl.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

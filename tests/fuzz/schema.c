@@ -7,7 +7,7 @@
  */
 #include "lib/schema/schema.h"
 #include "lib/base/utf8.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include "lib/record/json_text.h"
 #include "lib/record/json_tree.h"
 #include "lib/schema/schema.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #include "fusefs/write/schema_text.h"
 
 #include "lib/schema/contract.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Heads of .meta files: whatever is taken is in bounds, and is what was written. */
 #include "lib/base/hash.h"
 #include "lib/record/format.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #include "store/sequences.h"
 
 #include "lib/base/hash.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -9,7 +9,7 @@
  */
 #include "store/disk/spool.h"
 #include "lib/base/hash.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>

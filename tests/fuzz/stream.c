@@ -5,7 +5,7 @@
  */
 #include "lib/protocol/stream.h"
 
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #define PEER_UID 1000
 #define BROKER_UID 500

@@ -4,7 +4,7 @@
  */
 #include "store/texts.h"
 #include "lib/base/hash.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdio.h>

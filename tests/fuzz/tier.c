@@ -7,7 +7,7 @@
 #include "store/copy.h"
 #include "store/tier/manifest.h"
 #include "store/tier/snapshot.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

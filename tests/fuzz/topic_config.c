@@ -1,7 +1,7 @@
 /* What people write to `config` of a topic: all or none, within bounds, and what is printed is
  * taken back and means the same. */
 #include "raft/metadata/topic_config.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * offsets. Valid input must round-trip.
  */
 #include "daemon/coordinators/transactions/transactions_stage.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include "lib/record/codec.h"
 #include "lib/record/framing.h"
 
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

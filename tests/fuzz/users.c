@@ -2,7 +2,7 @@
  * messages of a SCRAM client. */
 #include "daemon/access/user_text.h"
 #include "programs/security/scram.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #include "lib/base/rfc3339.h"
 #include "lib/record/json_time.h"
 #include "lib/record/key_path.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "lib/protocol/websocket.h"
 
 #include "programs/client/mux.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <sys/socket.h>

@@ -4,7 +4,7 @@
  */
 #include "daemon/cluster/wire.h"
 #include "replication/part_key_log.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * any data must survive a round trip, even after the codecs have seen a corrupt frame.
  */
 #include "daemon/cluster/wire_compressed.h"
-#include "tests/lib/fuzz.h"
+#include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # A cluster of release 29e0ce5 that was stopped or killed starts with this version, keeps its data
 # and completes the upgrade. lib/release_29e0ce5.py has the contents and the checks.
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # The object stores that a broker and a cluster of release a5058bed have written can be mounted and
 # restored. lib/releases.py has the contents and the checks.
 from clients import Kafka

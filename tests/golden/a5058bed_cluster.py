@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # The data directories of a cluster from release a5058bed open whole: after a shutdown, after
 # kill -9, and after kill -9 and a reboot. lib/releases.py has the contents and the checks.
 from lib.releases import BOOT, NEXT_BOOT, check_directories, isolate

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # Release 0.2.0 has stored batches that some clients cannot decompress. No replica or client-only
 # mount serves those bytes. Other batches are still served as they were sent.
 from clients import Kafka

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A broker's data directory from release 0.3.0 opens whole after kill -9, with and
 # without a reboot. lib/releases.py and lib/release_fd1a0434.py have the contents and the checks.
 from lib.release_fd1a0434 import check, keep_trash

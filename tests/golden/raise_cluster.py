@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # A stopped cluster of 0.2.0 or 0.3.0 is raised by a quorum of new brokers although one broker is
 # dead. A single broker serves nothing, and stops if it reaches a broker that is too old.
 import os

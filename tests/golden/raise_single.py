@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A single broker raises an older directory to the version of 0.4.0 even with
 # upgrade.finalize=manual. Finalizing stores the old defaults as dynamic settings, unless the
 # configuration names them. A backup stays as it is, and only its restored copy is raised.

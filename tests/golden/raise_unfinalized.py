@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Release 0.4.0 runs on the directories of 0.2.0 or 0.3.0, and is not finalized. A new broker or
 # mount stops next to it, and 0.4.0 then continues on that directory. Once all brokers have stopped,
 # two new ones raise the version, and the third replays that with 0.4.0.

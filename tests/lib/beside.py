@@ -1,4 +1,4 @@
-"""Runs a gateway alongside a broker. Used by tests/lib/web.py and tests/lib/clients.py."""
+"""Runs a gateway alongside a broker. Used by web.py and clients.py."""
 import re
 import signal
 import subprocess

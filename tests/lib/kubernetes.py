@@ -18,7 +18,7 @@ from containers import SOURCE, call
 from t import CASE_DIR, TOPICFS, pause, serving, skip, wait_until
 
 CHART = SOURCE + "/packaging/deploy/helm/topicfs"
-NODE = SOURCE + "/tests/lib/kubernetes_node"
+NODE = SOURCE + "/tests/lib/servers/kubernetes_node"
 NAME_SERVERS = {"with a DNS cache": "127.0.0.2", "without a DNS cache": "127.0.0.3"}
 POD_S = 240
 ROLLOUT_S = 600

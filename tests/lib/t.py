@@ -35,7 +35,7 @@ DATA = CASE_DIR + "/data"
 LOG = CASE_DIR + "/log"
 # The options of every broker under `suite --threads`.
 THREADED = ("--set", "io.send.threads=2") if "TOPICFS_THREADED" in os.environ else ()
-# Whether MNT is a thin mount (tests/mount/cases_thin). All users then act as one login, and a
+# Whether MNT is a thin mount (the flag `thin`). All users then act as one login, and a
 # reload of the broker is a failover.
 IS_THIN = os.environ.get("TOPICFS_FOLLOWER") == "thin"
 READY_S = 20

@@ -4,7 +4,7 @@
  *   simulated SCRIPT TRACE
  *
  * A line of the script is a step; the next one begins when it was answered. What the disk is asked
- * for goes to TRACE, as build/tests/mount/traced has it (tests/lib/tracedisk.h).
+ * for goes to TRACE, as build/tests/mount/traced has it (tests/lib/fixtures/tracedisk.h).
  *
  *   start NAME=VALUE...   a life of the broker, with these settings
  *   ring                  until the journal's ring is there
@@ -17,7 +17,7 @@
  *   fsync|close H
  *   stop|kill             SIGTERM, SIGKILL
  */
-#include "tests/lib/tracedisk.h"
+#include "tests/lib/fixtures/tracedisk.h"
 #include "tests/sim/lib/simmount.h"
 
 #include "lib/base/log.h"

@@ -1,10 +1,10 @@
 /*
  * The binary as it is, whose disk notes its calls in the file TOPICFS_TRACE
- * (tests/lib/tracedisk.h). It is linked with io_disk_open() and store_tick() wrapped.
+ * (tests/lib/fixtures/tracedisk.h). It is linked with io_disk_open() and store_tick() wrapped.
  */
 #include "lib/io/disk.h"
 #include "store/store_impl.h"
-#include "tests/lib/tracedisk.h"
+#include "tests/lib/fixtures/tracedisk.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
  *
  *   cluster 1 SEED      prints the history of that seed
  */
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/faults/simfaults.h"
 #include "tests/sim/kafka/simkafka.h"
 #include "tests/sim/kafka/simtransact.h"

@@ -12,7 +12,7 @@
  */
 #include "daemon/core/host.h"
 #include "lib/base/word_parse.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/faults/simfaults.h"
 #include "tests/sim/lib/simerasure.h"
 

@@ -2,8 +2,8 @@
  * A standalone broker with records forms a cluster with two empty brokers, as after a restore or a
  * rescue. The records must survive, however the three startups interleave.
  */
-#include "tests/lib/part.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/part.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/lib/simcluster.h"
 
 #include <fcntl.h>

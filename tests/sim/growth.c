@@ -9,8 +9,8 @@
  *
  *   growth 1 SEED      prints the history of that seed
  */
-#include "tests/lib/part.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/part.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/lib/simworkers.h"
 
 #include <errno.h>

@@ -14,7 +14,7 @@
  */
 #include "replication/parts.h"
 #include "store/log/key_index.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/faults/simfaults.h"
 
 #include <errno.h>

@@ -10,7 +10,7 @@
  *
  *   keys 1 SEED      prints the history of that seed
  */
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/faults/simfaults.h"
 
 #include <errno.h>

@@ -7,7 +7,7 @@
  *
  *   links 1 SEED     prints the history of that seed
  */
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/lib/simcluster.h"
 
 #include <fcntl.h>

@@ -12,7 +12,7 @@
  */
 #include "daemon/coordinators/commit/commit.h"
 #include "replication/part_tie.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,12 +4,12 @@
  * they die, stall and come back; topics grow, go and are made again, and who may read them changes;
  * writes fail; the broker is killed between any two steps. In the end all comes to rest.
  *
- * tests/lib/seeds.h says which seeds. A failure prints its seed; "model_groups 1 SEED" repeats it
- * alone.
+ * tests/lib/fixtures/seeds.h says which seeds. A failure prints its seed; "model_groups 1 SEED"
+ * repeats it alone.
  */
 #include "tests/sim/lib/simgroup.h"
 
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 
 #include <stdlib.h>
 

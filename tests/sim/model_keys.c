@@ -1,7 +1,7 @@
 /* The key index in the model. Tiny limits make short logs flush, evict, merge and wait. */
 #include "lib/base/log.h"
 #include "store/log/key_impl.h"
-#include "tests/lib/key_scan.h"
+#include "tests/lib/fixtures/key_scan.h"
 #include "tests/sim/model_plog.h"
 
 #define STEPS_MAX 100000U

@@ -1,13 +1,13 @@
 /*
  * The partition log against an array, under a seed: random appends, look-ups, rolls, retention or
  * cleaning, idle closes, restarts after a clean stop, a kill and a power loss, failing calls, cold
- * pages. tests/lib/seeds.h says which seeds. A failure prints its seed; "model_plog 1 SEED" repeats
- * it alone.
+ * pages. tests/lib/fixtures/seeds.h says which seeds. A failure prints its seed; "model_plog 1
+ * SEED" repeats it alone.
  */
 #include "tests/sim/model_plog.h"
 
-#include "tests/lib/mixed_batches.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/mixed_batches.h"
+#include "tests/lib/fixtures/seeds.h"
 
 #define OPS 120U
 #define SEEDS 10000

@@ -8,8 +8,8 @@
  */
 #include "lib/base/hash.h"
 #include "raft/core/raft.h"
-#include "tests/lib/part.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/part.h"
+#include "tests/lib/fixtures/seeds.h"
 
 #include <errno.h>
 #include <stdio.h>

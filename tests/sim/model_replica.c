@@ -14,8 +14,8 @@
  * When the faults stop, appends must succeed, and all replicas must rejoin the ISR under load.
  */
 #include "tests/sim/model_replica.h"
-#include "tests/lib/part.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/part.h"
+#include "tests/lib/fixtures/seeds.h"
 
 #include <string.h>
 #include <sys/mman.h>

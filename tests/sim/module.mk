@@ -1,25 +1,23 @@
 # Models of single modules.
 sim_TESTS := $(addprefix tests/sim/, model_plog.c model_groups.c model_raft.c model_replica.c \
 	queue/model_queue.c model_commit.c)
-# Several whole brokers.
-cluster_TESTS := $(addprefix tests/sim/, cluster.c cluster_net.c cluster_fleet.c known.c growth.c \
-	exactly_once.c coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
-	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
-	mixed/mixed.c)
-cluster_TESTS += tests/sim/conditional.c tests/sim/keys.c tests/sim/erasure.c
-cluster_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c
-cluster_TESTS += tests/sim/groups/lost_input.c tests/sim/letters.c
-cluster_TESTS += tests/sim/key_listing.c
-sim_TESTS += $(cluster_TESTS)
-# The cluster tests that run simulated programs.
+# Scripts that each check one rule. They are linked as one program; see rules/main.c.
+rule_scripts := $(addprefix tests/sim/rules/, tier_rules.c queue_rules.c transaction_rules.c \
+	sequence_rules.c fsync_rules.c commit_rules.c visibility_rules.c pause_rules.c \
+	epoch_rules.c skip_rules.c replica_rules.c flush_rules.c trim_rules.c survivor_rules.c \
+	expiry_rules.c group_rules.c repair_rules.c address_rules.c key_ttl_rules.c \
+	key_erasure_rules.c redrive_rules.c)
+# Several whole brokers with simulated programs. A new simulation usually belongs here.
 simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_once.c \
-	coordinators.c producer_shards.c steps.c links.c idle.c kafka/mutations.c \
-	transaction_shards.c tier/tiered.c queue/queue_workers.c access/audit.c clocks.c repair.c \
-	mixed/mixed.c)
-simprograms_TESTS += tests/sim/conditional.c tests/sim/keys.c tests/sim/groups/lost_input.c
-simprograms_TESTS += tests/sim/key_listing.c
-simprograms_TESTS += tests/sim/erasure.c
-simprograms_TESTS += tests/sim/founding.c tests/sim/groups/resumed_members.c tests/sim/letters.c
+	coordinators.c producer_shards.c steps.c links.c idle.c transaction_shards.c clocks.c \
+	repair.c conditional.c keys.c key_listing.c erasure.c founding.c letters.c streaming.c \
+	access/audit.c groups/lost_input.c groups/resumed_members.c kafka/members.c \
+	kafka/mutations.c kafka/rude.c kafka/shares.c mirrors/mirrors.c mixed/mixed.c \
+	queue/queue_workers.c tier/lost_objects.c tier/take_over.c tier/tiered.c)
+# Several whole brokers.
+cluster_TESTS := $(simprograms_TESTS) tests/sim/cluster_net.c tests/sim/cluster_fleet.c
+sim_TESTS += $(cluster_TESTS) $(rule_scripts)
+other_SRC += tests/sim/rules/main.c
 
 # The simulated disk.
 testlib_SRC += $(addprefix tests/sim/lib/, simdisk.c simdisk_crash.c simdisk_file.c)
@@ -40,38 +38,8 @@ simprograms_SRC += $(addprefix tests/sim/, faults/simfaults.c queue/simqueue.c t
 # Kafka clients.
 simprograms_SRC += $(addprefix tests/sim/kafka/, simkafka.c simsocket.c simtransact.c \
 	simtransact_client.c)
-# Scripts that each check one rule.
-rule_scripts := $(addprefix tests/sim/rules/, tier_rules.c queue_rules.c transaction_rules.c \
-	sequence_rules.c fsync_rules.c commit_rules.c visibility_rules.c pause_rules.c \
-	epoch_rules.c skip_rules.c replica_rules.c flush_rules.c trim_rules.c survivor_rules.c \
-	expiry_rules.c group_rules.c repair_rules.c address_rules.c key_ttl_rules.c \
-	key_erasure_rules.c redrive_rules.c)
-sim_TESTS += $(rule_scripts)
-cluster_TESTS += $(rule_scripts)
-simprograms_TESTS += $(rule_scripts)
-simprograms_SRC += tests/sim/rules/simrules.c
-# Lost objects, and a take-over while the old cluster runs.
-tier_mistakes := $(addprefix tests/sim/tier/, lost_objects.c take_over.c)
-sim_TESTS += $(tier_mistakes)
-cluster_TESTS += $(tier_mistakes)
-simprograms_TESTS += $(tier_mistakes)
-# The members of Kafka groups, and share consumers.
-sim_TESTS += tests/sim/kafka/members.c tests/sim/kafka/shares.c
-cluster_TESTS += tests/sim/kafka/members.c tests/sim/kafka/shares.c
-simprograms_TESTS += tests/sim/kafka/members.c tests/sim/kafka/shares.c
-simprograms_SRC += tests/sim/kafka/simmembers.c
-# A client that sends extreme requests.
-sim_TESTS += tests/sim/kafka/rude.c
-cluster_TESTS += tests/sim/kafka/rude.c
-simprograms_TESTS += tests/sim/kafka/rude.c
-# Replication on distant and slow links.
-sim_TESTS += tests/sim/streaming.c
-cluster_TESTS += tests/sim/streaming.c
-simprograms_TESTS += tests/sim/streaming.c
+simprograms_SRC += tests/sim/kafka/simmembers.c tests/sim/rules/simrules.c
 # Two clusters with a link.
-sim_TESTS += tests/sim/mirrors/mirrors.c
-cluster_TESTS += tests/sim/mirrors/mirrors.c
-simprograms_TESTS += tests/sim/mirrors/mirrors.c
 simmirrors_SRC := $(addprefix tests/sim/mirrors/, child.c clients.c faults.c gateway.c ledger.c \
 	regions.c)
 other_SRC += $(simmirrors_SRC)

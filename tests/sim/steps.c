@@ -9,7 +9,7 @@
  *
  *   steps 1 SEED [STEP]      prints the history of that seed, with the crash at that step
  */
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/kafka/simkafka.h"
 #include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/lib/simshippers.h"

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
+# flags: alone timeout=604800
 # Kafka clients use three gateways while brokers, supervisors and gateways are killed and paused,
-# and other processes keep every core busy. tests/lib/load.py has the clients and the checks.
+# and other processes keep every core busy. load.py has the clients and the checks.
 # The coordinators are spread over the brokers after a third of the time. The topics are tiered,
 # so a late consumer and the final checks read evicted records. The partitions of a compacted topic
 # are moved between the brokers, and each of its keys must keep its latest value.

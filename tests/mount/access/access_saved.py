@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower thin
 # cluster/acls, users and quotas cannot be overwritten, have a size for tar, and accept every line
 # end.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower
 # With the rules for two teams, one team cannot reach the other's data indirectly: through internal
 # topics, dead letters, a topic's schema, offsets, or a transaction that is already open.
 import os

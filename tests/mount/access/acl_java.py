@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=300 long=java-clients
 # kafka-acls.sh adds, lists and removes the rules of cluster/acls.
 from clients import Kafka
 from java_apps import JAVA, SOURCE

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower
 # librdkafka creates, describes and deletes the rules of cluster/acls, and obeys them.
 import os
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower thin
 # Every interface rejects a rule whose name looks like a list, a pattern or quoted text. An escaped
 # name is stored, survives a restart, and is listed in a form that can be written back.
 from clients import Kafka, short

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180 follower remote
 # The mount, HTTP and Kafka agree on every permission. Each operation of the table is tried in each
 # way by five users, on a resource of its own:
 #

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A user's topic with the audit topic's name keeps working. Cluster operations and changes on a
 # client-only mount are audited, and a failover of the audit topic's leader loses no record.
 import json

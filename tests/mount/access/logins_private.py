@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower
 # A login gets only what it owns or what its group or a rule grants, and sees the names and
 # statistics of nothing else. Local accounts keep the Unix rules.
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A change from `logins open` to `logins private` applies on every broker, also to a thin mount's
 # open files and listings.
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-clients
 # With Keycloak as the provider, librdkafka, the Java client and a browser log in as the manual
 # describes. Their groups decide their permissions, and the Java client outlives its tokens.
 import glob

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Both gateways accept the tokens of an OIDC provider, map their groups, and follow its keys. They
 # reject every other token, with the reason in the log.
 import hmac

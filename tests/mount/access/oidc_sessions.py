@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # A session ends with its token, also on an event stream and on a connection that the broker serves.
 # librdkafka logs in again in time, and keeps its connections.
 import time

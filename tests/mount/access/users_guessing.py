@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Many guesses from one address get that address rejected, on both gateways, also with a token file.
 # Other addresses can still log in, and the address itself recovers. Clients that repeat one wrong
 # token are rejected without their neighbors.

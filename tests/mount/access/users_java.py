@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=300 long=java-clients
 # kafka-configs.sh administers SCRAM credentials on three brokers, and the Java client logs in with
 # each mechanism and with a certificate.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # Clients with an outdated SCRAM password, or with ever new invalid OIDC tokens, do not lock out the
 # clients at their address that have valid credentials. Guesses for another user are still limited.
 import concurrent.futures

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # On three brokers, a change of users on one reaches the gateways of the others. It closes exactly
 # the Kafka connections and the HTTP streams whose login it revokes, including lent connections.
 import http.client

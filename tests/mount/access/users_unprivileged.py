@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # An unprivileged broker starts its gateways with --users and --client-ca from the environment. Its
 # user can change users, except for root. A gateway of any other user gets no verifiers.
 import pwd

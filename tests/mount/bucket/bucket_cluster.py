@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=600
 # A tiered topic on MinIO and SeaweedFS loses and skips nothing through failed requests, an outage
 # and a leader that is paused during an upload. A recreated topic has none of the old records.
 from buckets import *

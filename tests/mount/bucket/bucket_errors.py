@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Each mistake in the settings or credentials of an S3 store gives a message that names it, and
 # never a secret. Credentials come from variables, files or a program, and can change.
 import ssl

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # On the S3 mock: only PUTs have the encryption headers, which are signed. A KMS error is not EIO. A
 # locked object neither stops the sweep nor counts as an outage. Versioning is reported once.
 from policies import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # MinIO encrypts objects as the settings ask, and an unknown KMS key is not EIO. A bucket with
 # Object Lock is versioned, which is reported once. MinIO accepts the manual's lifecycle rule.
 from policies import *

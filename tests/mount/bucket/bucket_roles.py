@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # The keys of a role come from STS, a container's endpoint or IMDSv2, and are renewed before they
 # expire. Every endpoint is a mock on loopback.
 import datetime

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300
 # The S3 client keeps its contract on MinIO and SeaweedFS, also if responses are lost.
 from buckets import *
 

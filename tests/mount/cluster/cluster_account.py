@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # No bank account of the manual is ever overdrawn by writers that compete on three brokers and a
 # client-only mount, although the leader crashes. A write that waits for replicas blocks no other
 # writer of the same name, and reports its true outcome after a crash of its own broker.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A leader that is paused and deposed appends a write to its own log when it wakes up, and then has
 # to resend it. The acknowledgement names the offset that the record has in the new leader's log.
 from three import *

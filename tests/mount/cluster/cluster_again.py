@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A replica that is removed and added again restores none of its earlier state after a kill.
 from three import *
 

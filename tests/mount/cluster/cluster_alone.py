@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # With only one of three brokers left, no call blocks forever. A call that needs the other brokers
 # fails with EHOSTUNREACH after request.timeout.ms, whether or not the survivor is the group and
 # transaction coordinator.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # During a leader failover, a writer's acknowledgments report the true offsets of its records.
 from three import *
 

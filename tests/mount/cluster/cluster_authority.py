@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # health reports the authorities and chains of brokers and client-only mounts. The procedure in
 # tls.md replaces the authority, and a node can connect after each of its steps.
 from health import await_clear, await_problem

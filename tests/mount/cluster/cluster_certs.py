@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Brokers authenticate each other with certificates. A broker is rejected if its certificate is
 # missing, expired, from another CA or for another node ID. The rejection is counted and does not
 # disturb the cluster. New certificate files take effect without a restart.

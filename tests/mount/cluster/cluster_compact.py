@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300
 # Each of three brokers compacts its own replica of a partition. The resulting table is the same on
 # every mount, whichever broker leads, and also on a broker that was down during compaction.
 from three import *

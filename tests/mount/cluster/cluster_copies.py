@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Every file in groups/, transactions/, schemas/ and cluster/ is the same on all mounts of a
 # cluster, as seen by `cat`, `cp -r`, `ls -l`, `stat` and `truncate`.
 from three import *

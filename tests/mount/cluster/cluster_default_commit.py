@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A shell that is inside a record of a group or a queue gets the rest of that record from its own
 # mount: without the coordinator, after a crash of its broker, and after a failover.
 from thin import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """A topic is created again, and a broker is killed, while its directories are being deleted."""
 from three import *
 

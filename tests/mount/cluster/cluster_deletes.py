@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # delete-records works on any mount, for partitions with different leaders. It is in effect on that
 # mount when the write returns, and soon after on every mount, also after a change of leader. It
 # waits while a partition is offline.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Brokers with far fewer descriptors than written partitions accept every append, and a killed one
 # recovers all of its logs.
 import concurrent.futures

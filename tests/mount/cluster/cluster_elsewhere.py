@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A partition with a single replica supports every operation on every mount of the cluster.
 import threading
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A broker that lost its disk rejoins the ISR even if all records of the partition were deleted, so
 # appends continue when another broker crashes.
 from three import *

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=300 repeat=kills-random
 # Three brokers in an isolated network are killed, paused, partitioned and run out of disk space
 # while programs write and read on all mounts. Afterward all replicas are in sync again, and the
-# history of operations has no anomalies (tests/lib/history.py). TOPICFS_MINUTES sets the number of
+# history of operations has no anomalies (history.py). TOPICFS_MINUTES sets the number of
 # clusters to test, one per minute. TOPICFS_SEED repeats the random choices of one run.
 import collections
 import itertools

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # The disk fills up on the broker that is the controller, the group coordinator and a partition
 # leader. Other brokers take over, so programs continue immediately on all mounts. Writes to a
 # partition that only this broker hosts fail, and the error names its node ID. When disk space is

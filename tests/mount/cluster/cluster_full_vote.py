@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A broker whose disk is completely full can still vote. When the controller crashes, the other two
 # brokers elect a new one, and groups keep working.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # An open file in producers/ keeps working when its mount's broker process is killed, and when the
 # broker that owns the producers is killed. The writer sees no error, and its data is stored once.
 import random

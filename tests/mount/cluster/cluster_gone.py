@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A lookup under a topic that is deleted concurrently completes, and may fail only with ENOENT, even
 # if the group coordinator's response predates the deletion.
 from three import *

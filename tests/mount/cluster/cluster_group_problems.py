@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """A member's process and times, and the reason of a release, survive a failover. The age of the lag
 is also known if the coordinator has no replica."""
 import socket

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # Members of one group on three mounts share the partitions. Partitions are reassigned when a
 # member's broker crashes and when the group coordinator crashes. Every record is delivered, and
 # members on other mounts see no error.

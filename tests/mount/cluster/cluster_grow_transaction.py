@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """A standalone broker does not start a cluster while a transaction is open or half committed,
 because the cluster would never finish it. After it has finished, the cluster has all of it."""
 import glob

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A single broker's data directory becomes part of a cluster without conversion. The other brokers
 # replicate all existing data, and its groups keep working.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Brokers and client-only mounts find each other by host name: if a name is not known yet, has
 # several addresses or moves, and if the resolver hangs. The case has its own network and its own
 # /etc/hosts, so no query can reach a name server.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=90
 # A member waits for records while other requests from its mount keep the coordinator busy. The
 # coordinator does not accumulate responses that were already delivered. When it crashes, the member
 # keeps waiting, however long it has already waited.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # While a writer runs, a new broker joins three brokers that were not configured with it and takes
 # over a partition. Another broker is drained and removed. Operator mistakes are rejected with a
 # reason.

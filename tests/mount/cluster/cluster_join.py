@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A reader of `join` keeps receiving generations after the group coordinator changes, and after its
 # mount's broker is killed and restarts. The same applies to an HTTP member.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # Brokers are killed while nine writers use all mounts. Writers on the surviving mounts see a pause
 # but no error. Acknowledged records are stored once, in order, and are the same on every mount. One
 # broker returns with an empty disk.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A broker whose replica lags reads through the leader. Its mount shows the writes that it
 # acknowledged, and Kafka consumers get current records and offsets. If no current replica is left,
 # the mount serves its local data, and Kafka consumers get an error.

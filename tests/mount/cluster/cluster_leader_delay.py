@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # Until leader.rebalance.delay.ms has passed, leadership does not return to a restarted broker, and
 # prepare-stop does not hand partitions to it. A slow machine cannot make either happen early.
 from three import *

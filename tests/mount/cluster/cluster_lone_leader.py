@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A new leader with fewer than min.insync.replicas cannot confirm that its newest records are
 # committed. If it shows an older end, it must report the partition as stale.
 from three import *

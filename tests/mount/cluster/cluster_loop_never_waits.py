@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 """The loop does not wait for the disk when a replica is truncated or moves away, when uncached
 segments are read or expire, or when a coordinator loads uncached offsets."""
 import glob

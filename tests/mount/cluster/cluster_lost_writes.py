@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # fsync reports lost writes even if the mount's own process was replaced in the meantime, and
 # reports nothing for writes that have survived.
 from three import *

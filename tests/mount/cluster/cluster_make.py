@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # The script behind `make cluster` creates its directories and explains how to restart a killed
 # broker. On exit it removes its mounts and mount points, so that `make run` can use the same path.
 import shlex

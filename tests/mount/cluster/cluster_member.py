@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Checks the state of group members when the coordinator or their own broker crashes. A member in
 # the middle of a record gets its rest. In the middle of a status file, or after the member was
 # removed, it gets an error and never the remainder of something else. members/self shows the

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Streams, `join` files and HTTP clients keep their member IDs, partitions and positions while each
 # node is reloaded and crashes. A member that is really gone is replaced.
 from three import *

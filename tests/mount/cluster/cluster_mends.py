@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # Corruption in one broker's closed segment is repaired from another replica before any client reads
 # it.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Corrupts one byte each in a segment header, batch metadata, compressed values and their seek
 # table. Each of these segments is rewritten from another replica. A reader may get an error during
 # the repair, and can then continue.

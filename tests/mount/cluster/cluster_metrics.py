@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The cluster metrics show which replicas and brokers are missing, and count losses and recoveries.
 # A sum over all brokers counts each partition once. The log names each counted event.
 import signal

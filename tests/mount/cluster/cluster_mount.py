@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A client-only mount serves the whole namespace, whichever broker crashes.
 import threading
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # A crash or a reload of a client-only mount is a pause for its programs: nothing is lost or stored
 # twice. That also holds if a broker crashes at the same time, or if all brokers are down.
 import itertools

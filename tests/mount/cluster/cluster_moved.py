@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # The brokers of a cluster restart at new addresses, one at a time. The metadata has the old
 # addresses, and --cluster has the new ones. An outdated list is harmless if the metadata is
 # current.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A partition keeps its old replicas until all new replicas have caught up. A broker that never
 # returns can be removed, and its replicas move to other brokers.
 from three import *

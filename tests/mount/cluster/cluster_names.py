@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # Three brokers show one namespace. A change on any mount is in effect on all mounts when the call
 # returns, also after the controller was killed.
 from three import *

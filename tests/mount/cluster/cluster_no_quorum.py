@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A broker that starts without a quorum mounts, and serves ranges of its local data. No other
 # operation sees its stale end offset or topic list. Blocked requests succeed once it has rejoined.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # An offline partition blocks no status file, and every interface reports it as offline. Without a
 # quorum the health check, the metrics and top say so. Requests never time out here, so a status
 # file that waits for the partition makes the case time out.

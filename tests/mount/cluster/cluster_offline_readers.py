@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # An offline partition never looks empty to stat or tar. An HTTP group member reads its other
 # partitions meanwhile, and then gets each record of that partition once.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A broker whose replica of an offline partition is incomplete never presents it as the whole file.
 from three import *
 from families import family

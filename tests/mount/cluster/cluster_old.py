@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Records with old timestamps are also stored once if the leader crashes while they are in flight.
 import threading
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=180
 # Causes each cluster failure in docs/operations/troubleshooting.md, checks the symptom that the
 # page describes, and recovers with the page's commands.
 import fcntl

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits timeout=120
 # On every mount, a file with peek survives a failover. Neither peek nor wait= takes an offline
 # partition for an empty one.
 from t import *

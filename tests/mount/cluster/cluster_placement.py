@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The voters spread over hosts, and a new partition gets a majority of its replicas on brokers that
 # are running. It would otherwise acknowledge records that only one disk has.
 from t import allow_log, assert_eq, wait_until

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # topicfs prepare-stop waits while the quorum or a partition needs the broker. Brokers that prepare
 # together take turns, unless all of them stop.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # cp, dd, rsync and the shell loop in examples/ ship a file exactly once through any mount of a
 # cluster, even if the broker that owns the producers crashes.
 from three import *

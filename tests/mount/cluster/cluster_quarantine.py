@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # A group whose stored state aborts every coordinator costs the cluster only that group, also after
 # a failover. Its offset is still there when the operator resumes it.
 import contextlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # `rebalance` gives a new broker its share. It has a dry run, limits the moves in flight, can be
 # canceled, and survives the loss of the controller. With auto.leader.rebalance.enable=false it
 # still moves leadership.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Brokers 1 and 2 share one host, and 3 and 4 another. New partitions use both hosts, and with
 # rebalance.interval.ms the cluster repairs a placement that does not.
 from three import *

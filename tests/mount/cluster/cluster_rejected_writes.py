@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A transaction never commits after a rejected write, even if its mount is reloaded in between.
 from three import *
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # A cluster broker that is killed or reloaded takes over its mount again. Open files, incomplete
 # lines, streams and blocked calls continue, and in-flight writes are stored once.
 import mmap

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A long line is sent in two writes, and the broker is killed while the second write waits for the
 # other brokers. The record is stored intact.
 from three import *

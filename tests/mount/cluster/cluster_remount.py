@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A broker trusts its logs after kill -9, also in a new container, but not after its file system has
 # failed and was mounted again.
 import fcntl

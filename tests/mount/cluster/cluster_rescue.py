@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # If two of three brokers are permanently lost, `topicfs rescue` reports the data that the third
 # has, and turns it into a new cluster. That broker first runs alone, then with the others. Their
 # old data directories are rejected.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The cluster detects a broker whose data directory was restored from an older copy. The broker does
 # not lead a partition for which it lacks acknowledged records, and it fetches those records. This
 # relies on the controller, which knows that the broker had more data, staying up.

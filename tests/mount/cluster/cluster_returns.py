@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # The records that a follower missed are sent to it only once, however long the transfer takes.
 from openmetrics import read_metrics
 from three import *

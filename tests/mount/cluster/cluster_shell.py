@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Bash reads a group's stream in blocks, and seeks back to the end of each line. Its loop resumes at
 # the committed offset when the group coordinator crashes, even if that is the mount's own broker.
 import signal

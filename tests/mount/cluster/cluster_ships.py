@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # A program that resumes at the size from stat ships each byte exactly once, whichever process is
 # killed: the program, its mount's broker, the partition leader or the owner of the producers.
 import random

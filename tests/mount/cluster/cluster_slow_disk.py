@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 """A replica with a slow disk delays only the writers that outrun it. A broker that shuts down hands
 over its partitions before its last syncs."""
 from gated import GATED, LINES, held_writer, stopped_disk, write_lines

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # With 64 groups, every broker coordinates some. Offsets and an open stream survive the switch.
 # Groups work on every mount and for Kafka clients, and transactions commit the offsets of groups
 # on other brokers, also after those brokers have crashed.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Resumable producers ship each byte exactly once while their coordinators are spread over the
 # brokers and one of them crashes, on a client-only mount and over HTTP. A broker that is rescued
 # from that cluster still has their positions.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A cluster of six brokers spreads its coordinators without being asked.
 from three import *
 from openmetrics import read_metrics

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # After `spread`, several brokers coordinate transactions. IDs, sessions and open Kafka transactions
 # survive the switch and a crash. Listings, `top` and Kafka's inspection cover every broker.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Reads that end work on every mount of a cluster and through the socket. They see each acknowledged
 # record, end on a busy mount, continue after a failover, and fail if a partition is offline.
 from three import *

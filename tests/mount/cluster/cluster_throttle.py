@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The bandwidth limit holds back a move, but neither in-sync replicas nor a restarted broker.
 # A dynamic limit applies to a move that is already running.
 from clients import Kafka

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The broker that owns transactions crashes. A transaction without a commit decision is aborted, and
 # its program gets an error. The next owner completes a decided transaction, even if the leader of
 # one of its partitions is down too.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A commit is acknowledged even if one of its partitions waits for its only broker. The transaction
 # is committed, the program continues, and the partition gets the records when its broker returns.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # A leader restarts with a corrupt value in its active segment, and with a segment of another
 # partition in the directory of a second topic. It repairs the first replica. It does not lead the
 # second one until the file is removed, and then opens the log without any request.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300
 # Brokers of release 0.5.0 and of this version repair each other's corrupt segments, move
 # partitions to each other, delete the files of deleted topics, and serve each other's gateways and
 # commands. All of that is checked under an old and under a new controller.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow alone timeout=900
 # A cluster of release 0.5.0 is upgraded under load, one process at a time: one broker by a clean
 # stop, one by a reload, one after kill -9, then the Kafka gateways, and last a client-only mount.
 # With upgrade.finalize=manual, it is then downgraded in the same way, and upgraded again without

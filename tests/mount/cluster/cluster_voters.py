@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Five brokers vote, on as many racks as possible. The others follow the metadata without a vote,
 # and take over when a voter is removed.
 import os

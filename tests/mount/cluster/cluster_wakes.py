@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # The owner of the producers is paused during their writes, and another broker takes over. The old
 # owner then resumes. Neither broker stores its in-flight writes a second time.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # The workers in examples/ run on one mount of a cluster while each broker process crashes in turn,
 # including their own. The output has each input record once. The Python worker pauses but never
 # exits.

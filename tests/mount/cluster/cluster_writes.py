@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # Any mount accepts a write to any partition. When the write returns, every mount shows the records
 # and the new size. With too few in-sync replicas, the write fails with EROFS.
 from three import *

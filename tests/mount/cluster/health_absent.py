@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 """`health` reports a broker that does not return from a planned stop, the move and the stop that
 wait for it, and the expired certificate that keeps it out."""
 from health import await_clear, await_problem, problems

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # `health` shows the whole cluster's problems on every mount, also with a paused broker and without
 # a quorum. A user sees only the topics that it may describe, and the output is bounded.
 import signal

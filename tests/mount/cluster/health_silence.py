@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=180
 """An hour's worth of ordinary use leaves `health` empty on every mount: idle consumers, cron jobs,
 and a rolling restart of the brokers and their gateways.
 

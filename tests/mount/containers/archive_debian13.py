@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120 long=archive
 # The package that `make deb RELEASE=trixie` builds installs on Debian 13, and works with that
 # release's libraries.
 import glob

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=300 long=archive
 # Everything works from the archive in a root with only busybox, and in Debian 11 and 13. Only
 # Debian 13 has a glibc that is new enough.
 import socket

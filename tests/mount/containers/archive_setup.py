@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: long=archive
 # On a distribution without apt, `make setup` names the packages and the archive.
 from roots import *
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=900 long=containers
 # A real Kubernetes node runs the Helm chart, and values stay text. The pods form a cluster with the
 # zone as their rack, serve clients with tokens and TLS, and share a client-only mount with other
 # pods. An upgrade while a broker is down does not cost the quorum, and a hung pod can be deleted.

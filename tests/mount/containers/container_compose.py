@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=300 long=containers
 # Both compose files work for clients on the host and in the containers' network. The three brokers
 # find each other by host name, and survive the replacement of one with a new IP address.
 from container_checks import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=180 long=containers
 # The image serves Kafka, HTTP and the console from one volume, without root or capabilities. It
 # does not listen on the network without tokens or the explicit setting, and SIGTERM stops it.
 import tarfile

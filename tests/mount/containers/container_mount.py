@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=180 long=containers
 # Given /dev/fuse and SYS_ADMIN, the image mounts. A second container without capabilities appends
 # through the shared mount, subject to the topic's permissions, also after a restart of the broker.
 from container_checks import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=300 long=containers
 # The Testcontainers recipes of the manual start a broker that Kafka clients can use.
 import glob
 import os

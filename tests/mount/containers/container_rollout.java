@@ -1,4 +1,4 @@
-// The Java client of container_rollout.py. It behaves like tests/lib/rollout_client.py.
+// The Java client of container_rollout.py. It behaves like tests/lib/clients/rollout_client.py.
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;

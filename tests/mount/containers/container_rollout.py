@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=900 long=containers
 # A rolling update of the Helm chart with its default values loses no record of Java and librdkafka
 # clients, and leadership returns to every broker. The case prints each client's longest pause, for
 # which the target is 2 s. Brokers have no DNS cache, so a replaced one rejoins as early as it can.

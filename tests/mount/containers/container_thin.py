@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=900 long=containers
 # The pods of deploy/worker.yaml run `topicfs work` under the restricted policy, and log in with
 # their service account's token. They process every job through a rolling update of the brokers
 # without restarting, and through a rolling update of their own.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 """Several instances of topicfs pipe produce each result and each dead letter once, while they,
 their commands and the brokers are killed. One instance uses the socket."""
 import random

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower thin
 # Only the command `delete` removes a resumable producer, and the effects of `delete` and `start`
 # survive a crash.
 from t import *

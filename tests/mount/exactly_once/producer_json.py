@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # producers/ID.json accepts JSON lines and partitions them by key. Its size counts the bytes as they
 # were written. Each record is stored once, whichever process is killed.
 import random

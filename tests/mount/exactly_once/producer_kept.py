@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A producer's state survives kill -9, even after other writers have appended a lot of data.
 from t import *
 

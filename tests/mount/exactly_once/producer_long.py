@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick thin
 # A producer's line that cannot be stored fails every write, until the name asks to skip it. The
 # size then includes the skipped bytes, and the surrounding lines are stored.
 from t import *

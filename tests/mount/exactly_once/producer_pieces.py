@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A producer's long incomplete line is stored about once, however many writes it takes. It survives
 # crashes, a failover and the spreading of the coordinators, and backups leave it out.
 import glob

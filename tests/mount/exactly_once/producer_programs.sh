@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow follower remote thin
 # cp, dd and rsync ship only the missing part of a file, without duplicates. So does the shell loop,
 # even across a broker crash.
 . "$LIB/lib.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """A resumable producer rejects a different file, and accepts its own file again. This holds on any
 mount and over HTTP, after the records are deleted, and after crashes and failovers."""
 from three import *

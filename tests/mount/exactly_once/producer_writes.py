@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower=quick remote thin
 # The size of producers/ID is the number of bytes received from ID. A write at that position
 # appends, a write before it is a retry, and a write after it fails. An incomplete line is buffered
 # until any writer completes it.

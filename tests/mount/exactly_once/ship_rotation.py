@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """ship-once.sh follows rotations exactly once under kills, and reports what it could not ship."""
 import gzip
 import random

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick thin=quick
 # Records written through transactions/ID/ are in no log before `commit`, and all are there after
 # it. An abort, a close or a timeout leaves no records.
 from t import *

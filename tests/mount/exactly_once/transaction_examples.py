@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120 thin
 # Shell and Python consume-transform-produce workers and their broker are killed at random. The
 # output has each input record once.
 import random

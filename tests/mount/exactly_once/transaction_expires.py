@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # An unused transactional ID expires automatically, but never while a session is open. In a cluster,
 # it disappears from all mounts.
 from three import *

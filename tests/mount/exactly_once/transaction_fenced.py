@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # Checks transaction ownership. A new session fences the previous one and all of its open files.
 # Other processes need the transaction's number, and an abort names the process that requested it.
 # An aborted transaction is never partly committed.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # If there is too little disk space for a transaction, its commit fails before anything is stored.
 # It can be committed once there is enough space.
 import t as lib

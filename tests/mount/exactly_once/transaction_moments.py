@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # If the broker is killed in a system call during a commit, or during the following startup, the
 # transaction is stored completely or not at all. strace kills it at the n-th call of one kind.
 # TOPICFS_MOMENTS sets the number of kill points, and TOPICFS_SEED selects them.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300
 """Names below transactions/ stay valid when the serving process is replaced.
 
 The kernel repeats a path lookup only once after ESTALE, so an open() that overlaps two crashes

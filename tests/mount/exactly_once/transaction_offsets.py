@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # A transaction commits a group's offsets together with its records, provided that the member is
 # still assigned the partitions.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # A concurrent reader sees each transaction atomically: the records of two topics, and the offset.
 from t import *
 

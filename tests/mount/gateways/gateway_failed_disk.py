@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A broker stops after a disk error while an HTTP append waits for its sync. Another replica has
 # the record, so the gateway must neither repeat the append nor say that nothing was stored.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # /livez fails while the broker hangs, through the mount and through the socket. Repeated probes
 # leave no threads behind.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower thin
 # A gateway without logins serves only its own user and root, unless it has --anonymous.
 import contextlib
 import http.client

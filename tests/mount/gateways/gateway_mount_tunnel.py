@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 """Users who cannot reach the broker's socket run commands and gateways on a mount, with their own
 permissions and across a reload. Read-only mounts stay read-only, and thin mounts are rejected."""
 import http.client

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Neither gateway reports a request as failed if it may have taken effect, and an abort never
 # succeeds for a transaction that is committed.
 import concurrent.futures

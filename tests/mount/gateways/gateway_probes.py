@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The probes of a container: /livez needs no quorum, /readyz waits until the broker's replicas are
 # in sync, and all of them respond when the connection limit is reached. Also --anonymous.
 from three import *

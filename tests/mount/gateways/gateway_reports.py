@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # Both gateways report failed logins, TLS errors, rejected connections and expiring certificates to
 # errors, metrics and health. The broker limits the lines in errors, and rejects the reports of an
 # ordinary user.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits timeout=120
 # Both gateways reload their certificate and tokens, keep the old ones if the new ones are invalid,
 # and survive SIGHUP. Only the connections of a deleted token are closed. A token may name a uid
 # that has no account.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 """`health` reports a gateway that has died or hangs, but not one that was stopped."""
 import ctypes
 import pathlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # In a cluster without mounts, group files and producer files work through every broker's socket.
 # The coordinator checks the supplementary groups of the connection's user, also after a failover.
 import json

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote
 # A member is assigned what it may read, and nothing else: whatever a pattern matches, whatever was
 # made or closed after it joined; all of its supplementary groups count.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Not run on a follower: the coordinator would delete the records earlier than this broker.
 # A group that was inactive for longer than the retention gets one error, whichever member opens
 # whichever file, even across a broker crash. It then resumes at the oldest records. Likewise, a
 # group with auto.offset.reset=none gets one error if it has no committed offset.

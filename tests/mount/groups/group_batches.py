@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Within a batch of many lines, too, what was dealt with is known to the line: whoever looks at the
 # group sees it, and who comes next begins there, whether the reader closed, was killed, or owed a
 # hand-over.

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: follower remote thin
 # `cat STREAM > file` keeps every record at least once, whatever is killed, and what it has given
 # before its last read is not given again.
 . "$LIB/lib.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Writes to `commit` and to offsets/T/P: many lines are one step, metadata are kept, and who may
 # move an offset is fenced.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # commit=next-read commits what ends at or before the position that is read at, to the record;
 # on-read commits what a read gives with it; manual commits nothing.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # With the default commit=shell, only the one-byte reads of a shell consume a group or a queue. A
 # program that reads ahead fails before its first record, unless the name says how it commits.
 from t import *

@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# flags: slow follower
+# Not run on a client-only mount: it rereads records that retention has deleted in the meantime.
 # Who reads a little of each of many partitions does not hold the broker's descriptors: others write
 # and read on, and the reader finds what it was given, also what retention has removed since.
 import resource

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A group's stream ends with until=end and wait=, and commits nothing with commit=manual. No option
 # skips a record, or ends in the middle of one.
 from t import *

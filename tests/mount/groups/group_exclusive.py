@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# Not run on a follower: it kills the broker, and would mistake another one for it. On a thin mount,
+# its member would not survive that crash.
 # With exclusive=yes, one member holds the group and may commit any offset. Other members are
 # rejected with an error message until it leaves. The request fails if the group already has
 # members.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A group's stream has the formats lines, json and msg, by its last suffix; each gives back what it
 # gave, at the positions that it had.
 from t import *

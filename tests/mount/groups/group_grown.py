@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Not run on a follower: only the coordinator has the metrics of groups.
 # Partitions that are added while a group is inactive are read from their start, even with
 # auto.offset.reset=latest and across a broker crash. The lag counts the records that a member would
 # receive, even before the first commit, and /metrics agrees.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick follower=quick remote=quick thin=quick
 # `join`: a request is written, each read gives the line of one generation and waits for it; poll
 # wakes; a second request changes the subscription; what a member owes it hands over with its next
 # read.

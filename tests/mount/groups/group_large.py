@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# flags: slow
+# Not run on a follower: the coordinator would delete the records earlier than this broker.
 # A record that is longer than an answer is given in parts, and is finished whatever happens to its
 # partition meanwhile; other answers are whole records.
 from t import *

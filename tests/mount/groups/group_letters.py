@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A record that a worker dies of is delivered max.deliveries times and then set aside, alone, as a
 # dead letter; `reject` sets one aside at once. The count survives the broker.
 from t import *

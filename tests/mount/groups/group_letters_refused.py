@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Not run on a follower: it relies on a single broker having too few replicas.
 # A letter is an append like another where the disk's reserve or the in-sync set is concerned: it is
 # refused, nothing is committed, and it goes on when the reason is gone.
 from t import *

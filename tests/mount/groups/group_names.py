@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Names below groups/: what is listed, what resolves, what is refused; looking at everything joins
 # nothing and does not wait; rmdir and rm -r.
 import stat

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120 follower remote thin
 # Each answer ends at the end of a record, but where one is longer than the answer. What was begun
 # then is finished, whatever comes in between: another partition, a hand-over, a limit; after a
 # seek or a death it is given anew.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A record that a group's reader has begun is read to its end, whatever retention does meanwhile;
 # only then the reader is told that it was overtaken.
 from pathlib import Path

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: remote thin
 # `peek` returns the backlog of a group or a queue, and changes nothing.
 from queues import *
 

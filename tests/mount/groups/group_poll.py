@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # poll and epoll tell when a group's stream has something, O_NONBLOCK gives EAGAIN, a signal ends a
 # wait with EINTR, and max.poll.records bounds what one read gives.
 import fcntl

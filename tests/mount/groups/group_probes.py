@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Tools that look for their own files in each directory do not join a group by doing so.
 import shutil
 

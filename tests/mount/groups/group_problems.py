@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """`health` and `state` name a consumer that hangs, crashes or is far behind, and no healthy one."""
 import socket
 

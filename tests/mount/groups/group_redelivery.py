@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits follower remote thin
 # With max.deliveries, a failed record waits for a backoff before it is redelivered, so that an
 # outage creates no dead-letter records. Its partition waits too, which preserves the order, and
 # other partitions continue. A blocked read can be interrupted, and poll reports when the backoff

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Where nothing is committed, auto.offset.reset says where a member begins: at the oldest record, at
 # the end (which is committed at once), or with ESTALE.
 from t import *

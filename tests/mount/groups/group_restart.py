@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Committed offsets survive the broker's death and its clean end, and go neither back nor beyond the
 # log; members are gone, and waiting readers are answered.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # `seek` takes every position; a group with members refuses it, but to the member that owns the
 # partition, whose next read gives records from there.
 from t import *

@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120 follower
+# Not run on a client-only mount: it counts the reads of the process that serves the mount.
 # A seek by time in a topic of many partitions looks into each of them once, however many turns it
 # takes to open their logs; and so does a write of many such lines. One that asks for more than a
 # turn has time for is refused, whether it is prepared or not.

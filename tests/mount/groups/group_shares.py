@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick follower=quick remote=quick thin
 # Opening a group's stream joins, and closing it leaves: two that have it open share the partitions,
 # and what one leaves the other goes on with, SIGKILL included. Each record is given once, in order.
 from t import *

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: follower remote thin
 # A shell loop is a consumer, exact to the line: killed in the middle of a line's work, it leaves
 # that line and all behind it to the next one; nothing is lost, and at most that line is done twice.
 . "$LIB/lib.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A member that is stopped loses its partitions: in a waiting read after session.timeout.ms, at work
 # after max.poll.interval.ms, with a hand-over owed after rebalance.timeout.ms. Its late commits are
 # fenced; its next read is ESTALE once, and then it has joined anew. The first two are no matter

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Static members (instance=): closing leaves nothing within the session timeout, who comes back has
 # its partitions without a rebalance, a second holder fences the first; also over a restart.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A process with several streams of a group is several members: a line of it counts as that of the
 # one that holds the partition.
 from t import *

@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# flags: slow alone timeout=180 follower
+# Not run on a client-only mount: with this many open files, stopping three brokers takes too long.
 # A thousand groups of ten members each live on one broker: all are shared out, all are served, and
 # the death of a process with a member of each is over in little time.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A stream may be opened before its topic exists; topics that come, grow and go rebalance who
 # subscribes to them, by name and by pattern.
 from t import *

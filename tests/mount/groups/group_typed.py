@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A group's files accept typed or saved text with a byte-order mark, CRLF and blank lines, and
 # errors name the cause. A member waits for a topic that does not exist, and `errors` reports that.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120 follower remote
 # What a group asks of partitions that nobody has used since the start is right, however the broker
 # stopped, and with many of them: lag, state, commits, seeks, where members begin, what they are
 # given, when they are readable.

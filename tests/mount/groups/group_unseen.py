@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Not run on a follower: it runs a broker in its own PID namespace.
 # Processes that the broker cannot see, since it is in a pid namespace of its own, are not taken for
 # one: nobody's lines count as another one's, and words say who it is.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Not run on a follower: it checks logs that have never been used, but replication uses all.
 # What a group does with partitions in which nothing was ever stored does not make their logs: a
 # commit, lag, a seek, a member's reads; records that come are given, from where they must be.
 from t import *

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: follower remote
 # Owner and mode bits of a group's directory are its ACL: joining takes read on the topic, read and
 # write on the group; committing takes write; configuring and deleting are the owner's.
 . "$LIB/lib.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Who waits for the next commit in __consumer_offsets is woken by the read that commits, and changes
 # nothing of what that read gives.
 import contextlib

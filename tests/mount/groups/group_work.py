@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower
 """topicfs work processes each partition of a group in order, and commits after each success."""
 from thin import *
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 """`health` reports groups and queues that have lost their consumers or their records, or that
 produce dead letters. It names no topic that the reader may not describe."""
 from concurrent.futures import ThreadPoolExecutor

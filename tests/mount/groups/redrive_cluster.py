@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # On three brokers, any mount starts a redrive and shows its status. The redrive continues after a
 # reload and after the death of its coordinator, and sends each dead letter once.
 from quotas import ANNA, BOB, as_user, prepare_users, set_quotas, write_to

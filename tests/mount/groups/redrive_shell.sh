@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: follower remote thin
 # A shell redrives dead letters with echo, and follows the redrive with cat, on every kind of mount.
 . "$LIB/lib.sh"
 

@@ -10,7 +10,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * Prints the rows of tests/lib/hosts_workload.py until the file STOP exists.
+ * Prints the rows of tests/lib/scenarios/hosts_workload.py until the file STOP exists.
  * Usage: HostsClient produce|consume TOPIC STOP SETTING=VALUE...
  */
 public class HostsClient {

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 # A power cut loses the join of a pipe that survives on a client-only mount. No other member gets
 # its ID, because the pipe would then follow that member's assignment and ignore its own partition.
 import base64

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=850 long=hosts-mixed
 # Even unsynced data survives if one of five hosts fails, or if its volume is mounted again.
 from hosts_faults import MINORITY, remount
 from hosts_scenario import ALL_WORKLOADS, scenario

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=1750 long=hosts-pauses
 # Clients resume their writes while a host is still faulty. The case prints the longest pause of
 # each kind of client, for the table in the manual's guarantees.
 from hosts_faults import MINORITY

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 # A pipe on a client-only mount outlives a power cut with lost records in its buffer. It discards
 # them, and processes the new records at their offsets.
 from hosts_scenario import *

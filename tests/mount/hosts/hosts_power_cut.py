@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 # All hosts of a young cluster lose power under load. Synced records, transactions and commits
 # survive, an unsynced record does not, and no broker reports corruption. A mount that outlives the
 # brokers does not claim to have synced a commit from before the cut.

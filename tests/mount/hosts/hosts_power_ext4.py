@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=850 long=hosts-power
 # Synced data on ext4 survives if one, most or all hosts lose power, at once or in turn.
 from hosts_faults import LOSSY, power_one
 from hosts_scenario import ALL_WORKLOADS, scenario

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 # An administrator manages users, ACLs and quotas in the console and reads the audit topic. A member
 # of one of two teams can use every page, also while a quota throttles them. If PICTURES names a
 # directory, the case saves a screenshot of each page there.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # On any broker's mount, the console shows the whole cluster: the incoming throughput, the lag of
 # groups, and what is unavailable when a broker is down.
 from browser import Browser

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # The console publishes and shows Avro records as JSON, filters and exports them, stops and
 # continues a search, compares schema versions, and shows consumers and transactions.
 import csv

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # In the console, a group's lag falls as the group reads. Its offsets can be reset while it is
 # empty, and its dead-letter records are redriven to their source exactly once.
 from browser import Browser

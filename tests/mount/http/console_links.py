@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # In the console, an administrator creates a link, watches its copy, changes its settings and
 # promotes its mirrors. Every page is accessible, also on a phone. If PICTURES names a directory,
 # the case saves screenshots there.

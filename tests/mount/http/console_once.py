@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 """The console makes a change once, however slow or lost its response is, says when the outcome is
 unknown, and destroys only what its confirmation has named."""
 import os

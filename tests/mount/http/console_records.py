@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # In the console, a topic is created, written to, searched by text, key and time, followed,
 # configured and deleted. User data is always rendered as text, and numbers keep every digit.
 from browser import Browser

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # The console sends no dead letter twice: not after a double click, from a second tab, by a second
 # user, or if the page is closed during a redrive.
 from browser import Browser

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # In the console, a setting changes only on Save, and after a confirmation if that can delete
 # records. A compacted topic shows no retention limit that does not apply to it.
 from browser import Browser

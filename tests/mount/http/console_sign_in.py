@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The console signs in through an OIDC provider with PKCE, and renews its token. It ignores a
 # response that it has not asked for.
 from logins import set_logins

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 """What the console shows is true: old data is marked, counts match their sources, and the link to
 a search gives a user in another time zone the same records."""
 import contextlib

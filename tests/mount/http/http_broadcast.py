@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Event streams at the end of a topic share one read. Each still gets its own records exactly once,
 # whatever its position, filter, speed, permissions and quota.
 import http.client

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # In a cluster, an HTTP producer can resume at any gateway and ships each byte exactly once, even if
 # the partition leader or the owner of the producers crashes.
 import http.client

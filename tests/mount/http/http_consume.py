@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Reading over HTTP: from an offset, from a time, the newest records, long polling, and event
 # streams that resume at their last position.
 import contextlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # HTTP clients are group members. They share the partitions, continue after their last response,
 # commit the records that they have processed, and leave when they stop polling.
 from t import *

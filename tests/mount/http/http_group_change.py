@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow follower remote
 # Over HTTP, a group is created, changed and deleted, and its offsets are reset while it has no
 # members. The API returns the mount's recent errors as they appear in the `errors` file.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower thin
 # An HTTP group member skips no record after a partition is added, a response is lost, a commit is
 # rejected or its topic is replaced.
 import http.server

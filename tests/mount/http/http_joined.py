@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Concurrent requests are combined into one write. Each request gets its own result or error, and a
 # rejected request stores nothing. A full disk and too few replicas have their own status codes.
 import threading

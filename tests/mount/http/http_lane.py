@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Connections that repeat one publish request are served together by one thread. They get the same
 # responses and checks as any other request, and can send anything else at any time.
 import http.client

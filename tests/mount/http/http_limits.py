@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Requests that exceed a limit are rejected immediately, and idle connections are closed. A slow or
 # silent client does not delay others. HTTPS serves the same API.
 import socket

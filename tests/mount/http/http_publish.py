@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick follower=quick remote thin=quick
 # Posted records appear in the mount byte for byte, and are read back unchanged. Each response
 # reports where they were stored.
 from t import *

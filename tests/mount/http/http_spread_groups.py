@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The group routes work at every gateway when different brokers coordinate the groups. A member
 # continues across the switch, and committed offsets survive the crash of a coordinator.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # An event ID of a deleted topic is rejected, instead of skipping the first records of a new topic
 # with the same name. So is an offset with topic_instance, in a request or a file name.
 import contextlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote
 # A token maps to a system user. The mode bits of topics authorize each request, whichever user sent
 # earlier requests on the connection. Without tokens, cross-origin requests and host names other
 # than this machine's are rejected.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # Kafka admin requests create, change and delete the mount's topics and groups. Clients receive the
 # mount's error messages.
 from t import *

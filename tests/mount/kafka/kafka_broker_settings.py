@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Dynamic broker settings override the static ones, take effect on every broker and client-only
 # mount, and survive a restart. A topic's own setting wins, and internal topics are not affected.
 import contextlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=90
 # A leader caches a compressed batch that no follower receives. After a failover, other records have
 # its offsets, and the former leader must serve those.
 from openmetrics import read_metrics

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # confluent-kafka and kafka-python work unchanged. Records from either client can be read by the
 # other and by `cat`: with every compression type, with and without idempotence, in groups, and by
 # timestamp.

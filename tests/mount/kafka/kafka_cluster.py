@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits timeout=120
 # Each broker of a cluster runs its own `topicfs kafka`. Clients see all brokers and the true
 # leaders. The members of a group use one gateway, whichever they connected to first, and move to
 # another when that gateway stops.

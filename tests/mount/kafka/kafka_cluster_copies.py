@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300
 # Consume-transform-produce is atomic and exactly-once, even if brokers crash together with their
 # `topicfs kafka`. The program's errors require either an abort or a retry.
 import threading

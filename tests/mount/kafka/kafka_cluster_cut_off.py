@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=280
 # A broker is cut off from the others, and its Kafka gateway stays reachable. Every kind of client
 # that uses this gateway continues on the other brokers. All timeouts are longer than the case, so
 # none of them can free a client. The broker is first the group coordinator, and then it is not.

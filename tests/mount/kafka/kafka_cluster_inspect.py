@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300
 # In a cluster, every gateway reports the controller's quorum and the coordinator's transactions,
 # also after a failover. Together the gateways list each transaction once.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A partition's leader is cut off from the other brokers, and its Kafka gateway stays reachable. A
 # consumer that only ever talked to that gateway moves to the new leader.
 from links import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # The group coordinator crashes, and at first its successor knows none of the Kafka members. The
 # next transaction still commits a member's offsets.
 from three import *

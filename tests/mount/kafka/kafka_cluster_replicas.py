@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Kafka clients place, move and elect the replicas of a cluster, and no record is lost.
 import contextlib
 import os

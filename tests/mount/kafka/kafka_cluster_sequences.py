@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # A new leader recognizes the retry of an idempotent producer: if the records have old timestamps,
 # and if they were deleted or compacted away before this replica could fetch them.
 # Batches also keep their codec through forwarding, replication, compaction and a restart.

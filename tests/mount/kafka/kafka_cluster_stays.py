@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=90
 # A failover of the controller sends no Kafka client away. A broker that is left alone does so only
 # for a client that keeps asking for metadata, and still serves committed records to a new consumer.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # In a cluster, a transaction whose staged data is corrupt on one replica commits completely. That
 # also holds if the coordinator restarts with the corrupt log.
 from clients import Kafka

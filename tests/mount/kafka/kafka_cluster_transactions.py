@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Transactional producers in a cluster in which each broker has its own `topicfs kafka`. Requests to
 # several gateways and to a client-only mount form one transaction, which survives the crash of its
 # coordinator and is committed exactly once.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-clients
 # Produces batches with random framings and damaged bytes in each codec. Kafka's Java client,
 # librdkafka and kafka-python must read the same values from each accepted batch as topicfs does.
 # zstd frames are not damaged, because libzstd's versions disagree on malformed ones.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # A commit that does not fit into one write is stored completely, and each partition that does not
 # exist fails alone. One request can name thousands of partitions or groups.
 from clients import Kafka

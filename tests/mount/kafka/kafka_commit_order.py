@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Of two commits, the one that was sent later stays, whichever transaction ends last. That holds
 # across restarts, failovers and compaction. An offset that the broker writes is no later commit.
 from pathlib import Path

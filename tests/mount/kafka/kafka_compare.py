@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-tools
 # topicfs responds as Apache Kafka does, in every version of every request that it advertises. The
 # exceptions are listed in tests/compare/intended.txt, and each of them still occurs.
 from t import *

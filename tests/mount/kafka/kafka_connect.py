@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-apps
 # Two Kafka Connect workers in distributed mode copy a file to a topic, exactly once, and from there
 # to another file. When the worker with the source stops, the other one resumes at the right line.
 import urllib.request

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # Waiting clients need no threads and little memory. A client that does not read its responses holds
 # up nobody else. Responses keep the order of the requests, and requests outlive their connection.
 import pathlib

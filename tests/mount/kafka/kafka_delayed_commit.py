@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # An EndTxn from a connection that the producer has abandoned does not end its next transaction,
 # even if the broker has restarted or the coordinator has moved since that connection's last
 # response, or if it had none. The producer's requests have old versions, which do not identify the

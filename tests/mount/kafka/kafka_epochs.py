@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # After a leader change, consumers ask where the previous epoch ends, to verify that the log still
 # has the records that they received. An idempotent producer continues when the first leader
 # returns, and a retry at another gateway is stored once. Tools see all gateways.

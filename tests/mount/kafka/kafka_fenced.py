@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A transactional producer gets a fencing error only if another producer with its ID has started.
 # After any other commit error, it aborts and continues. Each error code is one that the request's
 # version has.

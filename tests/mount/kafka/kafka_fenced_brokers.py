@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits timeout=120
 # On request, DescribeCluster lists a dead broker as fenced, with its last address if that is known.
 # Its replicas leave the reported ISR even below min.insync.replicas.
 from clients import Kafka

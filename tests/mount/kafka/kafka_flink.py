@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-apps
 # Flink's exactly-once sink stores each record once, although both the job and the transaction
 # coordinator's broker are killed between a checkpoint and its commit. The job is restored from that
 # checkpoint. Both of the sink's strategies for transactional IDs are tested.

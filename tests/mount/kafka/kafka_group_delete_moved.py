@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The coordinator dies while it deletes groups. A deletion that is repeated at the next coordinator
 # does not report its group as missing.
 import concurrent.futures

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """Kafka consumers of both protocols show their address, and `health` names a stuck or crashing
 one."""
 from clients import Kafka

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=600 long=java-clients
 # The expectations of kafka_group_requests hold for Apache Kafka.
 import contextlib
 import os

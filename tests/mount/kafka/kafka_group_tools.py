@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=1200 long=java-tools
 # Every mode of kafka-consumer-groups and kafka-groups works on a cluster, with both group protocols
 # and with a group ID that the mount has to escape.
 import re

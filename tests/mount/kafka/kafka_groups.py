@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # Members share the partitions of a topic. If a member crashes, the others resume its partitions at
 # the committed offsets. A static member gets its partitions back. The mount shows the group's
 # offsets.

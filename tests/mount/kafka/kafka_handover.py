@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A group member gets a partition only after the previous owner's transaction has ended, so the
 # state that it restores matches its offset (KAFKA-10167). The transaction is aborted if that owner
 # has left, also after a restart and with spread coordinators. Other transactions can still commit.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-clients
 # Kafka's command-line tools, and therefore its Java client, work unchanged: idempotent producers,
 # groups, every compression type, and admin requests.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=300 long=java-clients
 # Runs the Java client on a cluster in which each broker has its own `topicfs kafka`. Checks
 # transactions that span all brokers, and the description of the cluster in Kafka's tools.
 from three import *

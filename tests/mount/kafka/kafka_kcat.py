@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # kcat works unchanged. `cat` reads the records that kcat produces, and kcat reads the mount's.
 from t import *
 from clients import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A Kafka batch that is larger than one write() is one atomic append: a rejected record, a full disk
 # or a kill in the middle leaves none of its records, and other writers cannot get between them.
 import threading

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Three brokers have several Kafka listeners each. A client learns every broker's address for the
 # listener that it connected to, and works while all other listeners are unreachable.
 import contextlib

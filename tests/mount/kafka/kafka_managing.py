@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=600 long=java-tools
 # Kafka's tools print what "Manage topics and groups" shows, except for blank lines and padding at
 # the end of a line.
 from java_apps import JAVA

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Clients that stop reading or sending must neither exhaust the memory of the broker and its
 # gateways, nor stop other clients.
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=180
 # A live group migrates from the classic protocol to the consumer protocol and back, one member at a
 # time. No partition has two owners, and every record is delivered once. The first members start
 # within group.initial.rebalance.delay.ms, so they share one rebalance.

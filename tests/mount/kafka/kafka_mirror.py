@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=1800 long=java-apps
 # Kafka's MirrorMaker copies topics from topicfs to Apache Kafka and back, using the configuration
 # in docs/guides/kafka-clients.md. Records, settings and committed offsets are preserved.
 from t import *

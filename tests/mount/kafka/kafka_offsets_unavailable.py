@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # If the group coordinator cannot be reached, OffsetFetch fails as a whole with
 # COORDINATOR_LOAD_IN_PROGRESS, which every client retries. After COORDINATOR_NOT_AVAILABLE or an
 # error of a single partition, librdkafka keeps the assignment but never fetches those partitions.

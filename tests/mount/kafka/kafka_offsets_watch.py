@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A librdkafka producer that has discarded its group coordinator continues after all gateways have
 # restarted. A producer whose offsets have arrived keeps its connection. The wait loop of upgrade.md
 # does not end while a broker is down, even if the broker stays in the ISR.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # An idempotent producer's batch is stored once, even if the gateway that stored it is killed before
 # it responds and the batch is retried at another gateway.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Each broker run takes the ids of idempotent producers from its own block. Block numbers come from
 # `unique` in cluster/control, so they rise across mounts, users, crashes and failovers.
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # For a consumer with a backlog, the gateway prepares the next records in advance. They are sent
 # only if the next fetch asks for exactly them, and is still allowed to.
 from clients import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # Connections survive reloads and crashes of the broker under load. A reload is invisible. After a
 # crash, an idempotent producer's records are still stored once, and any other producer learns which
 # outcomes are unknown.

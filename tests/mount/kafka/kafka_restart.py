@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Consumers and producers survive a restart of the broker and a restart of its gateway.
 import threading
 

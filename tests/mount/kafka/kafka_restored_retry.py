@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A restored topic recognizes the retry of a producer's first batch. It still stores the new records
 # of a producer that starts again at sequence number 0.
 import os

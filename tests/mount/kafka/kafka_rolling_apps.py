@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=900 long=java-apps
 # Like kafka_rolling, with spread coordinators, and also with Java consumers, Kafka Streams with
 # exactly_once_v2 and Quix Streams. Both applications copy each record once, and count in a store.
 import json
@@ -41,7 +42,7 @@ with rolling_cluster(is_spread=True) as rolling:
     rolling.create("streams")
     rolling.create("quix")
     with (Program("java", "kafka-apps", "RollingApps", rolling.servers, *names) as java,
-          Quix("quix", "quix", SOURCE + "/tests/lib/rolling_quix.py",
+          Quix("quix", "quix", SOURCE + "/tests/lib/clients/rolling_quix.py",
                json.dumps(rolling.config("root"))) as quix):
         rolling.groups += [Printed(name, java) for name in names]
         rolling.groups += [Application("streams", java, member_cnt=1),

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # The broker checks the sequence numbers of idempotent producers, whichever gateway or connection a
 # batch comes through. It remembers them through restarts, retention and compaction, until the
 # producer expires. librdkafka recovers if the broker does not know its producer.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick
 # Kafka clients read back the topic settings that they have set, with Kafka's sources and synonyms.
 # Only the owner changes them, and a dry run changes nothing.
 import concurrent.futures

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=600 long=java-clients
 # Java share consumers receive every record of 100 partitions on three brokers, also if the broker
 # that coordinates their queue is killed together with its gateway.
 import contextlib

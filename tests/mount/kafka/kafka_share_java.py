@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=600 long=java-clients
 # Kafka's Java share consumer and its tools work with queues, also next to a shell loop.
 import os
 import subprocess

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A group has one kind of member at a time. Shell loops are rejected while Kafka clients hold the
 # group, and the reverse. Each kind resumes at the offsets that the other committed.
 from t import *

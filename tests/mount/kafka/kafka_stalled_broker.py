@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # The gateway of a stalled broker closes relayed, direct and new connections until the broker
 # responds again. Clients keep waiting for a single broker, and for one that is slow to reload.
 from clients import Kafka, answer_of

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # A commit that waited in a stalled broker does not move back the offset that its client has
 # committed through another gateway in the meantime.
 from clients import Kafka, answer_of, short

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=150
 """Compressed batches in a cluster: replicas, forwarded appends, client-only mounts, repair, a
 partition move, ACLs, an untrusted gateway, and tiered storage."""
 from three import *

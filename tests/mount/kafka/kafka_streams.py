@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-apps
 # A Kafka Streams application with exactly_once_v2, two joins and an aggregation produces each
 # result once. After a restart it logs no warning, and reads neither its input nor its changelogs
 # again. It rebuilds lost state from the changelogs, and kafka-streams-application-reset resets it.

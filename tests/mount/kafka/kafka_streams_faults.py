@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-apps
 # Two instances of a Kafka Streams application with exactly_once_v2 count exactly, and keep running,
 # through a record that outlasts its transaction, a suspension just before a commit, an operator's
 # abort, a killed coordinator and expired transactional IDs. The transaction timeout is first below

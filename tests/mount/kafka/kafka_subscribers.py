@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Members that use Kafka's newer group protocol, in which the broker computes the assignment, share
 # partitions with each other and with shell loops. They release the partitions that are reassigned.
 from t import *

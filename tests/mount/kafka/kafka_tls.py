@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # TLS never blocks an event loop: not during a stalled handshake, and not for a client that
 # pipelines requests of any size before it reads. A failed second login ends the access.
 import pwd

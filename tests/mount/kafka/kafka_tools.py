@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=600 long=java-tools
 # Kafka's tools for brokers, offsets and transactions report the true state of a cluster.
 from three import *
 from clients import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-tools
 # Kafka's tools for topics, settings, reassignments, elections and records work on a single broker
 # and on a cluster.
 import json

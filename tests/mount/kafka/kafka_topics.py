@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick
 # CreateTopics, DeleteTopics and CreatePartitions give Kafka's error codes on a single broker, and a
 # dry run gives the same result as a change.
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Corrupt staged data never delivers a part of a transaction by itself. Before the decision, the
 # transaction is aborted. After it, the commit stops until the data is restored, or until an
 # operator skips exactly the corrupt batches.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # With transaction.version 2, each transaction has its own epoch. Delayed requests do not affect the
 # next transaction (KAFKA-17754), and a repeated EndTxn gets its outcome, also after a crash, the
 # spread of the coordinators and a failover.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A committed transaction has every batch that its producer sent. Sequences start at 0 and continue
 # across commits, aborts, restarts and failovers. Producer IDs are unique.
 import os

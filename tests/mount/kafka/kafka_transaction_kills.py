@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-clients
 # librdkafka and the Java client run transactions while brokers and gateways are killed. Every
 # commit that succeeded is there whole and once, no aborted record is visible, and no producer gets
 # a fatal error. TOPICFS_FAULTS sets the number of kills, TOPICFS_SEED their order.

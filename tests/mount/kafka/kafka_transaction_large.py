@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=600
 # A transaction of 1 GiB needs little memory. It survives a crash of the broker before its commit
 # and another one during it, is stored exactly once, and its staged data is then deleted.
 import concurrent.futures

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # The records and offsets of a transactional producer become visible to every reader at the commit,
 # or never. A new producer with the same ID fences the previous one. An open transaction survives
 # restarts of the broker and the gateway.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A gateway with --mount uses the broker's socket. If that path leads nowhere or to another broker,
 # as in another container, the gateway reaches its own broker through cluster/socket.
 from t import *
@@ -8,6 +9,9 @@ from openmetrics import read_metrics
 
 VALUE = os.urandom(900000)
 OTHER = f"{CASE_DIR}/other"
+# The gateway has one tunnel for its reports. Its pool keeps one more for each thread that has made
+# a file operation at the same time: the thread that reports, and the one that registers it.
+OWN_MAX = 3
 
 
 def tunnel_cnt(kafka):
@@ -24,12 +28,16 @@ def check(kafka, name, is_tunnel):
             run(TOPICFS, "reload", MNT)
         assert_eq(0, producer.produce(name.encode(), batch([VALUE])))
         assert_eq([VALUE], [r.value for b in fetched(consumer.receive()) for r in b])
-        # The gateway's reports and its own file operations can have a tunnel each.
-        wanted = ((3, 4) if offset else (2, 3, 4)) if is_tunnel else (0,)
-        wait_until(lambda wanted=wanted: tunnel_cnt(kafka) in wanted)
-    producer.close()
-    consumer.close()
-    wait_until(lambda: tunnel_cnt(kafka) in ((1, 2) if is_tunnel else (0,)))
+        if is_tunnel:
+            wait_until(lambda: 2 <= tunnel_cnt(kafka) <= 2 + OWN_MAX)
+    # More clients than that show a leak, however full the pool is.
+    clients = [producer, consumer, *(Connection(kafka.port) for _ in range(OWN_MAX))]
+    for client in clients[2:]:
+        assert_eq(0, client.produce(name.encode(), batch([b"small"])))
+    assert tunnel_cnt(kafka) >= len(clients) if is_tunnel else not tunnel_cnt(kafka)
+    for client in clients:
+        client.close()
+    wait_until(lambda: tunnel_cnt(kafka) in (range(1, OWN_MAX + 1) if is_tunnel else (0,)))
     wait_until(lambda: read_metrics(MNT)[0]['topicfs_gateways{gateway="kafka"}'] == 1)
 
 

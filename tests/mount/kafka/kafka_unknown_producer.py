@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=600 long=java-clients
 # librdkafka and the Java client recover from UNKNOWN_PRODUCER_ID without an error, a lost record or
 # a duplicate: after an expiry, and after the topic was recreated.
 import contextlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits timeout=120
 # With tokens, a client authenticates with or without TLS, and gets that user's permissions on the
 # mount regardless of concurrent clients. An unauthenticated client gets no access.
 import pwd

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=1200 long=java-tools
 # Kafka's own verification tools run while brokers and gateways are restarted and killed.
 # VerifiableProducer writes to "in", TransactionalMessageCopier copies that to "out" with random
 # aborts, and a VerifiableConsumer reads each topic. Both topics have every acknowledged record once

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=240
 # An erasure hides a key's records from every interface at once. When `status` shows that it is
 # complete, no file of a broker or of the object store has them, even if a broker was down. The
 # other records and the producers' state stay.

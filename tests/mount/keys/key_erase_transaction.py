@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=240
 # A Kafka transaction is open during an erasure, and then times out. When `status` shows that the
 # erasure is complete, no broker has its batches, in the coordinator's log or in the data log.
 from kafka_wire import Connection, Transactional, settled

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Readers, pollers and watchers of a key get its records, and other keys do not disturb them.
 from families import Follower
 from t import *

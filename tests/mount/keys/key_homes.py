@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # No interface stores a key of an indexed topic in the wrong partition, and no setting moves a key.
 from clients import *
 from confluent_kafka import KafkaError, Producer

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The manual's job service: a browser receives each step of a run once, although the worker is
 # killed and the gateway restarts.
 from browser import Browser

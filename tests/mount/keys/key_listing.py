@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # keys/ and its prefixes list each key that has a value exactly once, also across a reload.
 import base64
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # values.json has each latest value of a prefix, and then every change, also across a reload.
 from t import *
 

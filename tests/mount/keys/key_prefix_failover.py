@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # A listing and a reader of a prefix continue without a gap or a repetition when a leader is killed,
 # on a broker with a replica and on one without.
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick follower remote thin=quick
 # Every position and format of keys/KEY/all agrees with a scan of the topic.
 import random
 

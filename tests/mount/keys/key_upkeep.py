@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=300
 # On every broker, reads by key agree with a scan after a move, a repair and compaction.
 import glob
 import pathlib

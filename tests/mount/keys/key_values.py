@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # keys/KEY/value is replaced by a whole file or not at all, and rm appends a tombstone.
 import random
 

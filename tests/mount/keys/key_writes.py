@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A write to keys/KEY/all has that key, and all@N compares N with that key's newest record only.
 from t import *
 

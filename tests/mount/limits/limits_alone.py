@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180 repeat=limits
 # A single broker stores a write that is too large for one batch, rejects partitions for which it
 # has no memory, and restarts from a snapshot of any size.
 from kafka_administration import Administrator, new_topic

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180 repeat=limits
 # The limits on topics and clusters hold on three brokers, and what they admit survives failovers.
 from kafka_wire import error_at, produce_body
 from limits import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180 repeat=limits
 # The limits of the HTTP gateway hold on three brokers, and what they admit survives failovers.
 import urllib.parse
 

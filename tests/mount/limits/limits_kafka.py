@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180 repeat=limits
 # The limits of the Kafka gateway hold on three brokers, and what they admit survives failovers.
 from kafka_wire import NOT_LEADER, error_at, fetch_body, fetched, sized
 from limits import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180 repeat=limits
 # The limits on records and files hold on three brokers, and what they admit survives failovers.
 import glob
 import mmap

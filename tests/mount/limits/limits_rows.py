@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick
 # Every row of docs/reference/limits.md has a probe, or an entry below that says why it has none.
 import ast
 import pathlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180 repeat=limits-shared
 # The limits that users share hold on three brokers. A user who has reached one does not keep
 # another user from getting a share, and what they admit survives failovers.
 import fcntl

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180 repeat=limits
 # The limits on transactions hold on three brokers, and what they admit survives failovers.
 from kafka_wire import Transactional, error_at, produce_body, settled
 from limits import *

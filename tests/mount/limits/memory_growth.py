@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 # A rude client grows each structure that is charged to the memory budget, far past that budget.
 # The broker stays near the budget, says what it has stopped, still serves a modest client, loses
 # nothing, and has its memory back afterward.

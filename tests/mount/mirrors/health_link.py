@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # `health` reports a link whose source is down, and what that means for its mirrors.
 from health import await_clear, await_problem, problems
 from quotas import as_user

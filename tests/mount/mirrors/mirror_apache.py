@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-mirrors
 # A link copies Apache Kafka 3.9 and 4.4 over TLS with SCRAM: every codec, broker timestamps,
 # aborted transactions, compacted and purged topics, and group offsets. It explains a wrong password
 # and a missing permission, and check, verify, import-acls and promote work.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=400 long=java-tools
 # topicfs-mirror gets from Apache Kafka what a read_committed consumer gets: with aborted
 # transactions, compaction, LogAppendTime and every codec, over TLS and with a SCRAM session that
 # expires.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Brokers of both clusters and the link's processes are killed, restarted and moved under load.
 # Every record arrives once, a chain copies it on, and promote waits for the writers to stop.
 import threading

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The offsets of many groups reach three coordinators, also when the steward's broker is killed.
 from sites import *
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick
 # A link copies records at their offsets, follows topics, partitions and settings, and keeps writers
 # out until a promotion.
 from health import await_clear, await_problem

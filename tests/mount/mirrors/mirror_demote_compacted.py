@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A topic was compacted until shortly before its demotion, but only its followers got round to it.
 # They have removed a key's value because of the tail, and must get it back from their leader.
 from sites import *

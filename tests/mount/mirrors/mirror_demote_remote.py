@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A mount without replicas reads from the followers too, which drop a demoted topic's tail after
 # their leader. The mount must end up with the new end offsets and the new records.
 from concurrent.futures import ThreadPoolExecutor

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A mirror stops for good if an unclean election at the source has lost its records. The source's
 # epochs, which are far above the local one, do not become local epochs.
 from sites import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Two clusters of three brokers swap roles under a load of transactions, and fail back while brokers
 # are killed. Every acknowledged record ends up in the topic or among the saved ones.
 import threading

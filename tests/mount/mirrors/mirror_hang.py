@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # A broker replaces a topicfs-mirror that has been killed or has stopped responding, and says so.
 from sites import *
 

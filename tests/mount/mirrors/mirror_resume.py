@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-mirrors
 # Programs that have read from Apache Kafka continue on topicfs, and miss nothing: Flink
 # from its checkpoint, Quix Streams from a changelog that ends with a skip, a share group from its
 # start offset, and a Java consumer whose commit has a leader epoch far above the local one.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 # `reverse` does not give up just after it has made the source read-only.
 import concurrent.futures
 

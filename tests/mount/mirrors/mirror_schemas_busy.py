@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 # A link waits for a registry that limits its rate or is unavailable, and repeats only the rejected
 # request. It sends nothing before Retry-After has passed, and reports a long wait.
 from registry_source import Registry, avro

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=900 long=java-mirrors
 # A running Kafka Streams application with exactly_once_v2 moves from Apache Kafka to topicfs.
 # Brokers of both clusters are killed during the copy. All records are equal, and after promote the
 # application rebuilds its state from the mirrored changelogs and produces each result once.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A topicfs cluster shows the offsets of a commit whose records still wait for a broker. A link does
 # not copy those offsets before the records.
 from sites import *

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow timeout=120
 # topicfs bench prints a line for each workload, and leaves nothing, also when it is interrupted.
 . "$LIB/lib.sh"
 

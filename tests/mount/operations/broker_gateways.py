@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 # `topicfs broker --kafka --http` runs both gateways, restarts one that dies, and stops them with
 # the broker. A gateway that cannot start stops the broker. `make run` works without FUSE.
 import socket

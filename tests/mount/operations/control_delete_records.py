@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower=quick remote
 # delete-records in cluster/control advances a partition's start to an offset or to its end. The
 # change is immediate, durable and visible to all readers. The topic, its other partitions and later
 # records are unaffected.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # The kernel splits a write of more than 1,044,480 bytes, perhaps within a number. To a control file
 # such a write is refused whole.
 from t import *

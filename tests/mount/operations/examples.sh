@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow
 # The guided tour runs to its end on a mount of its own: every example in it does what it says.
 . "$LIB/lib.sh"
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The cluster lifecycle example runs to completion, and no line that is written during it is
 # rejected, lost or duplicated. If the example cannot start, it reports why instead of waiting.
 from three import *

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow
 # On a full disk, the producers in examples/ exit with an error and lose nothing, and the consumers
 # keep working. Once there is disk space, the next run resumes where the last one stopped.
 . "$LIB/lib.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # The alerts and the dashboard in examples/ use only metrics that a broker has, and Prometheus
 # accepts their queries. Each alert fires when it should, and the dashboard shows its subject.
 from beside import Beside

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow waits
 # When the broker stops, running examples exit with an error, so that a supervisor restarts them.
 # The next run resumes where the last one stopped. watch-errors.sh waits for the next broker.
 . "$LIB/lib.sh"

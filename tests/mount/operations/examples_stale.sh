@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow
 # Every consumer in examples/ gets one error if records were deleted before it read them, and then
 # continues. Consumers of a whole topic also read partitions that are added later.
 . "$LIB/lib.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # `topicfs health`, top and the HTTP API show the lines of `health`. The command exits with 0, 1 or
 # 2, and reports a suspended or missing broker. top shows the busiest partitions, and quits at q.
 import pty

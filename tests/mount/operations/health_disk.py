@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 # `health` reports a disk that is slow or stalled, and the requests that wait for it.
 import threading
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 """`health` reports a disk without inodes, and retention that a future timestamp blocks."""
 from health import await_clear, await_problem, matching
 from t import *

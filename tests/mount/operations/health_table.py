@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # Each condition of `health` has an entry in troubleshooting.md, an alert rule, and a test that sees
 # it appear and clear. A new broker has no problem.
-import glob
+import cases
 
 from health import problems
 from t import *
@@ -33,11 +33,8 @@ assert_eq(set(), set(levels.items()) ^ set(alerts), "names and levels of the ale
 
 # Only the data of an older release has `logins-open`, so the golden cases count too.
 tested = set()
-for layer, pattern in ("mount", "*/*.py"), ("golden", "*.py"):
-    listed = set(re.findall(r"^\w+\.py", text_of(f"{SOURCE}/tests/{layer}/cases"), re.M))
-    for case in glob.glob(f"{SOURCE}/tests/{layer}/{pattern}"):
-        if os.path.basename(case) in listed:
-            code = text_of(case)
-            tested |= (set(re.findall(r'await_problem\(\s*"([a-z-]+)"', code))
-                       & set(re.findall(r'await_clear\(\s*"([a-z-]+)"', code)))
+for case in cases.find(SOURCE + "/tests/mount") + cases.find(SOURCE + "/tests/golden"):
+    code = text_of(case.file)
+    tested |= (set(re.findall(r'await_problem\(\s*"([a-z-]+)"', code))
+               & set(re.findall(r'await_clear\(\s*"([a-z-]+)"', code)))
 assert_eq(set(), set(levels) ^ tested, "names that a case sees appear and clear")

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # The shell examples of the README and the tutorial give the same output with busybox and uutils.
 from families import family
 from transcript import *

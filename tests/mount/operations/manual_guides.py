@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=180
 # The examples of each guide run as written on a new broker, and print what the page shows.
 import pathlib
 

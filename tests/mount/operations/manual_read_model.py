@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The program in docs/guides/read-model.md neither skips nor repeats a record if it is killed under
 # load, and it stops if records were deleted before it read them.
 import itertools

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # The manual's site builds without warnings. In Chromium, its navigation and search work without a
 # web server, and nothing is loaded from another host. A broken link fails the build.
 import shutil

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # The examples of the cluster tutorial run as written, in order, and print what the page shows.
 from transcript import *
 

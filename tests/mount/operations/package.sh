@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow timeout=240
 # The Debian package has the required files and passes lintian. systemd accepts its units, and the
 # broker accepts its settings. A purge deletes no data without confirmation. The archive builds and
 # runs too.

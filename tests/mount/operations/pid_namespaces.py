@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Callers in the broker's PID namespace or in a child of it are recognized, even if /proc belongs to
 # another namespace. Callers outside it are never taken for one another, gain nothing from unknown
 # groups, and get error messages that name the cause.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # `topicfs sandbox` gives a command its own broker, and leaves nothing behind however it ends.
 import os
 import pathlib

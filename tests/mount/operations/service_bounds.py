@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Every broker setting works at its minimum and its maximum. The broker starts, accepts records and
 # commits unless the setting prevents that, and stops.
 import shutil

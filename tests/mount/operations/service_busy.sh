@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow waits
 # Two brokers share neither a data directory nor a mount point, and a mount of another kind is left
 # alone: each is one sentence, and the first broker goes on.
 . "$LIB/lib.sh"

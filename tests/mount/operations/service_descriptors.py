@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # However few descriptors a broker is started with, some are left for the directories that are
 # synced: it goes on, and each partition is written, made stable and read.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A limit of descriptors that is lowered under a running broker, below what it has open, does not
 # end it: it closes what is idle; where none is left at all, whoever needs one gets EMFILE, and
 # nothing that was answered is lost.

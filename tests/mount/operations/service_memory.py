@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # The broker's memory stays flat, whatever is opened, polled, asked and refused, and so do its
 # descriptors.
 from t import *
@@ -74,6 +75,10 @@ def schemas():
         os.rmdir(subject)
 
 
+# Most of these operations wait for a sync, which takes no time in memory.
+need_root()
+os.mkdir(DATA)
+run("mount", "-t", "tmpfs", "-o", "mode=700", "none", DATA, cwd="/")
 with Broker("--set", "trash.retention.ms=0") as broker:
     make_topic("t")
     append("t/0", b"x\n")
@@ -94,3 +99,4 @@ with Broker("--set", "trash.retention.ms=0") as broker:
         assert grown < 1024 or broker.keeps_what_is_freed(), f"{work.__name__}: grew by {grown} KiB"
         wait_until(lambda: fds() <= cnt + 4,
                    what=f"{work.__name__}: {fds()} descriptors, were {cnt}")
+run("umount", DATA, cwd="/")

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick
 # SIGTERM ends the broker with 0, whatever is open: waiting readers are answered, shells
 # inside do not delay it, incomplete lines are discarded, and the mount is gone.
 from t import *

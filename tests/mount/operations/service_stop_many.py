@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A stop is clean with far fewer descriptors than partitions that were written and are not synced.
 from t import *
 

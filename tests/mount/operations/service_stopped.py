@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # A start on the mount point of a broker that is stopped, so that nobody answers there, is refused
 # with a sentence, and a signal ends it whatever it waits for; the stopped one goes on unharmed.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A supervisor that is PID 1, as in a container, reaps the helper that a crash or a reload orphans.
 import os
 import signal

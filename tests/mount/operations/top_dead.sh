@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow
 # top shows what flows, in plain lines where it writes to a pipe; it ends with 0 when it is
 # interrupted, and with 1 and one sentence on a mount that is none, or dead.
 . "$LIB/lib.sh"

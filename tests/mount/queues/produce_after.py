@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 """after/DURATION adds the header deliver-at, and rejects a delay that is malformed or too long."""
 import time
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # `ack` and `receive`: tokens, holders, ranges, expiry, backoff, dead letters and bad input.
 from queues import *
 

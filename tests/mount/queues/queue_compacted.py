@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A record that compaction removes leaves the queue, whether it is unread, available, released,
 # blocked or leased.
 from queues import *

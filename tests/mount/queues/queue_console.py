@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """The console shows how many records of a queue are available, leased and delayed, and who
 holds a hung job."""
 from browser import Browser

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A queue whose coordinator has no replica meets a corrupt batch. Workers get the records before it
 # and then an error, the coordinator asks again only after a pause, and no record counts as done.
 import os

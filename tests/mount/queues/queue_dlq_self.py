@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A queue does not write a dead letter to the record's own topic, where it would fail again without
 # end. The record is kept until dlq names another topic.
 from queues import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The dead letters of a tiered topic survive a restore, unless their topic has opted out.
 import shutil
 

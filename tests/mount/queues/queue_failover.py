@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # In a cluster, streams keep their leases when the coordinator dies, stops or is reloaded, and when
 # their own mount is reloaded. The leases of a dead mount end.
 import socket

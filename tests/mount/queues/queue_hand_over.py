@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # HTTP, Kafka and socket workers keep their leases, and use up no delivery, while each broker is
 # reloaded and when the coordinator stops.
 import fcntl

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120 follower thin
 # The default retention spares unfinished jobs, dead letters and indexed topics. It deletes finished
 # jobs, and a topic's own retention.ms deletes unfinished ones too.
 from health import await_clear, await_problem

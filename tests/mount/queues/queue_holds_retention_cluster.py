@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # No replica's default retention deletes an unfinished job, also after each broker has restarted.
 # A queue whose owner may not write to the topic holds nothing back.
 from queues import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # After a failover, a queue delivers the backlog of partitions that get no more appends. The new
 # coordinator is only a follower of some that have a new leader. The topic "strict" is also left
 # with fewer replicas than min.insync.replicas.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Kafka consumers that use a queue as their group get an error instead of retrying for ever, and so
 # does a commit. The queue is unchanged.
 from clients import Kafka

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=400
 # The producers and workers of the page "From your language" lose no job while the workers and the
 # broker are killed at random. Each worker exits on SIGTERM, and leaves no lease.
 from language_workers import check_languages

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # A lease does not run while its delivery waits for a paused replica, so the worker can use it, and
 # the wait does not count as a delivery.
 import os

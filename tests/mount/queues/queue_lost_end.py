@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # When a log loses its end, on disk or through `topicfs restore`, a queue forgets its
 # acknowledgments there and delivers the new records at those offsets. It keeps the earlier ones,
 # except that a restore repeats every job that was finished after its last complete snapshot.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A group becomes a queue and back, and each kind rejects the requests of the other. seek, retention
 # and auto.offset.reset move a queue's start.
 from queues import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A stream that is being opened when the coordinator dies is opened once on the next coordinator,
 # although that coordinator also asks the mount to reopen its streams.
 from queues import *

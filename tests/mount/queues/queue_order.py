@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # order=key and the header deliver-at decide when a record becomes available.
 from queues import *
 

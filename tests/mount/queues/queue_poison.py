@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A record that fails its whole batch is the only dead letter, for every kind of worker.
 from clients import Kafka
 from queues import *

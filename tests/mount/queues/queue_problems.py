@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """`health` names hung jobs, poison jobs and crashing workers, and a dead letter says why."""
 from health import await_clear, await_problem
 from queues import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A queue counts the records that retention deletes, and checks delays against retention. A purge
 # is not a loss.
 from health import await_clear, await_problem

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Records in an unreachable object store do not block a queue's local records, unless their keys are
 # needed. The stall is visible, and they are delivered when the store is back.
 from openmetrics import read_metrics

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A coordinator without a replica also delivers new records while the object store is unreachable.
 import os
 

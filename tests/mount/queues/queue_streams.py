@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick follower remote thin=quick
 # A queue's streams lease single records. The read position, the commit mode and the end of a worker
 # decide what is accepted. Waiting workers are served in turn.
 from queues import *

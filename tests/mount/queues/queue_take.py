@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A queue's file with take= leases records at its first read and then ends. The leases outlive the
 # file. A queue's stream also accepts until=end, wait= and commit=manual.
 from queues import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A queue delivers evicted records from the object store, also after a restart, and makes dead
 # letters of them. It serves every partition of a wide topic.
 from queues import *

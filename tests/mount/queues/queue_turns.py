@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120 follower remote
 # Waiting workers of all kinds take turns. Workers that poll and never read block nobody.
 import collections
 import concurrent.futures

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # After the election of an out-of-sync replica, a queue forgets its acknowledgments of the lost
 # records, and delivers the new records at those offsets. A resumed member forgets its position.
 # Each open file reports the loss at its next fsync.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # `topicfs work --mount` outlives a stop of its broker and a corrupt partition, but not its queue.
 import subprocess
 

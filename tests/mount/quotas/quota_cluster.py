@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Each broker and client-only mount has its own budgets. A request that is forwarded to a leader or
 # a coordinator counts once, where the client is. The partition quota holds for the whole cluster.
 import struct

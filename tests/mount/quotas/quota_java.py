@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=300 long=java-clients
 # kafka-configs.sh sets, lists and removes quotas, and Kafka's Java producer reports its throttling.
 from clients import Kafka
 from java_apps import JAVA, SOURCE

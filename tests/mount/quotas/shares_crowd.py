@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 # A crowded Kafka gateway needs one descriptor for a connection that only looks up metadata. It
 # still keeps a reserve for other users, and the quota of connections still counts such connections.
 import resource

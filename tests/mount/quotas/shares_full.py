@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 # Without any quota, a user who has reached the limit on HTTP bodies, HTTP members, share sessions,
 # schemas or open files does not keep another user from getting them.
 import resource

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # Open state survives a kill or a reload of the broker: an incomplete line, the position in each
 # kind of file, calls that wait for a record or a lock, a bind mount, and a working directory. State
 # that cannot be restored causes an error.

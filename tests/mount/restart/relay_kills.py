@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow alone timeout=180 repeat=kills
 # Programs are unaffected by 20 kills and 20 reloads of the broker (TOPICFS_RELAYS of each). No call
 # fails, and lines are stored once and in order, even if they are written in two halves.
 import fcntl

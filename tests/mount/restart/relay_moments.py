@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # The broker is killed in a chosen system call: before it stores an append, before it acknowledges
 # it, or during a read, a sync or a metadata change. Each client call takes effect exactly once, and
 # none fails.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # A reload starts the newly installed binary, and a kill restarts the binary that ran last. If the
 # new binary does not become ready, that is reported and the previous one continues. If neither
 # becomes ready, the mount is shut down.

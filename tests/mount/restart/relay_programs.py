@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 # Writers in C, Go, Java, Node and a shell each keep a file open across kills and reloads of the
 # broker. No write fails, and each line is stored once and in order.
 import shutil
@@ -110,7 +111,8 @@ def source(name, text):
 
 def built(*argv):
     run(*argv, cwd=CASE_DIR, limit_s=120,
-        env={"GOCACHE": CASE_DIR + "/go", "GOFLAGS": "-mod=mod", "GOTOOLCHAIN": "local"})
+        env={"GOCACHE": os.environ["CACHE"] + "/go", "GOFLAGS": "-mod=mod",
+             "GOTOOLCHAIN": "local"})
 
 
 def programs():

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 """A write that a kill interrupts takes effect once, although it was delayed, or the state that its
 replay depends on has changed. An append also succeeds."""
 import glob

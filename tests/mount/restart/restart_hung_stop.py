@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=180
 # A hung broker does not prevent a stop. prepare-stop gives up on it, through the socket and through
 # the mount, and its supervisor kills it after SIGTERM. A hung gateway is killed too, and its broker
 # then stops cleanly: it has kept running rounds for that whole minute.

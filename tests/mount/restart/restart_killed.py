@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick
 # After kill -9 the stale mount is replaced, and everything that was written is there, in every
 # form, whether or not it was synced.
 from t import *

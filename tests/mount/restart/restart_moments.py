@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240 repeat=kills-random
 # A kill within any step (making the journal, rolls, retention, topics made, grown and deleted,
 # shutdown, recovery and its cuts) loses nothing that was answered. strace makes the n-th system
 # call of a kind the last one: TOPICFS_MOMENTS of them, chosen by TOPICFS_SEED.

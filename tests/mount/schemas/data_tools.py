@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300
 # DuckDB, polars, pandas and ClickHouse read the right rows from all.jsonl, from a time range and
 # from a partition whose start was deleted, although unusual records follow the rows they sample.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # The jsonl format decodes keys and values, gives each field one type, and accepts its own output.
 from base64 import b64encode
 

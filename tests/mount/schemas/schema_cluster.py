@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Schemas are the same on every mount of a cluster. A schema that is registered on one mount is
 # enforced on all when cp returns, also for partitions that another broker leads, and after a crash.
 from three import *

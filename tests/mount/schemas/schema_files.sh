@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: follower remote thin
 # A subject is a directory, and cp writes each version once. An invalid schema, or one that is
 # incompatible with the previous version, is rejected with an error message. rm -r removes a subject
 # that no topic uses.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # A recursive delete of the mount deletes no schema, but one of a subject does.
 from t import *
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # A value that is not valid against its topic's schema fails with EBADMSG, in every format. Nothing
 # of that write is stored, and `errors` gives the location. If a buffered writer resends the data,
 # everything except the invalid value is stored.

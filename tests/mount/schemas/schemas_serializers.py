@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # confluent-kafka's Avro, JSON and Protobuf serializers work with references, with and without
 # auto.register.schemas. The broker validates their output, the mount decodes it to the same values,
 # and their deserializers read what the mount encodes. The same holds on three

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # Compaction leaves holes. Every remaining record keeps its offset, byte position and order in every
 # format. Streams skip the holes, and reads by byte position fail in them.
 from t import *

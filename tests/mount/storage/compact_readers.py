@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=240
 # During compaction, every kind of reader gets complete records in order, and ends with the newest
 # record of each key.
 from t import *

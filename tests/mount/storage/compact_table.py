@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180 thin
 # A compacted topic is a table. The newest record of each key is retained, and deleted keys are
 # removed, even if no more records are written. A record without a key is rejected.
 from t import *

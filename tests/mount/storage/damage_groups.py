@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # Damage in __consumer_offsets: the broker starts, told with file and position to root and to the
 # owners; the newest commits that hold count, none is one that nobody made, and committing goes on.
 import shutil

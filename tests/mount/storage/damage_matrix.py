@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=480
 # Every place of the data directory, in every state that it ought not to be in: the broker serves
 # what is right, or EIO that names file and position; or refuses to start and names the file. What
 # is no file of ours stays, and nothing else suffers.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 # One damaged file of each kind: the start tells it or refuses, naming file and position; what is
 # served is right or EIO, appends elsewhere go on, and verify finds what was not healed.
 import shutil

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=240
 # Another process completely fills a copy-on-write file system (btrfs, with and without a snapshot,
 # and XFS after `cp -a`). The broker keeps serving, and writes either succeed or fail with ENOSPC.
 # No acknowledged record is lost, even after a kill.

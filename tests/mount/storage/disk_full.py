@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # On a file system that is really full (and on one at its reserve) writers, commits and mkdir get
 # ENOSPC, readers and groups go on, retention frees space and a writer that tries again goes on by
 # itself; kill, start without a free byte and stop lose nothing that was acknowledged.

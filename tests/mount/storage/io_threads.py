@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240
 """With io.send.threads, nothing reveals a record before its write, a failed write is never
 acknowledged, and kills lose no acknowledged record."""
 import glob

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower thin
 # Records with old timestamps stay for retention.ms after their append, also across a restart and in
 # a tiered topic, whatever its local limits are.
 from buckets import *

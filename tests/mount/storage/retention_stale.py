@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # A stream that retention overtook, or that asks for an offset it removed, gets ESTALE once, at a
 # read, and goes on at the oldest record; a record half read is read to its end.
 from t import *

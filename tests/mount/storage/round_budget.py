@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 """Bulk writes, a large commit and a wide topic keep each round within the budgets of gated.c."""
 import glob
 

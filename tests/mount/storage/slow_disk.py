@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 """A writer that outruns the disk waits by itself, and all its records arrive in order."""
 from clients import Kafka
 from gated import LINES, GatedBroker, held_writer, write_lines

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: quick
 # verify checks a data directory that is not in use: sound is 0, a fault 1 with a line, one that is
 # in use or absent 2; a torn tail after a kill is a note. Nothing is changed by it.
 . "$LIB/lib.sh"

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: slow
 # One bit that changed, in whatever file of the data directory, is found, with file and position.
 . "$LIB/lib.sh"
 

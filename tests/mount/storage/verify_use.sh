@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: quick waits
 # verify and dump refuse a directory that is in use, absent, none, or of a newer version: status 2,
 # one sentence, and nothing is changed.
 . "$LIB/lib.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: alone timeout=900 long=proxies
 """Thin clients behind nginx, HAProxy and Traefik, on a cluster with a gateway at each broker.
 
 All connections are cut every 5 seconds, and the gateways are stopped or killed in turn. 20 workers

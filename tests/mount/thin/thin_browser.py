@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A page of another origin cannot use the route of thin clients, even if its request gets a valid
 # login, here from a proxy. If the proxy hides the origin, the same page works. That also checks the
 # gateway against Chromium's implementation of WebSocket.

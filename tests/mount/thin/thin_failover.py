@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 """The open files of a thin mount continue when its gateway or its broker dies.
 
 thin_failover_spread.py runs this file as the module `spread`.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 """The checks of thin_failover.py, in a cluster whose coordinators are spread."""
 
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 """Idle followers on a thin mount get the first record after a reload, even if retention has deleted
 the records of other keys meanwhile."""
 

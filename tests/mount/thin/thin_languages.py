@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=400
 """The workers of the page "From your language" pass their kill test on a thin mount in another
 network namespace. A mount that stays offline loses its leases, and recovers by itself."""
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits timeout=180
 # A thin client's connection ends with its credential, after silence, and if the broker hangs. It
 # outlives a token that the client has replaced.
 import shutil

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # A command logs in with each kind of credential, follows a rotated token, and sends its secret only
 # to a gateway that it has verified. Each mistake has an error message that names the cause.
 import http.server

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=150
 # Followers on a thin mount outlast an outage in which other calls time out, and print each record
 # once.
 from pathlib import Path

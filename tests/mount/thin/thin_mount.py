@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 """An ordinary user's thin mount acts as its login, and keeps all other users out."""
 
 import os

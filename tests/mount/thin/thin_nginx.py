@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=150
 # Thin clients work behind nginx. Each stays on one gateway, and pings keep an idle connection open
 # for longer than nginx's default timeout of 60 s.
 import time

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 # With each of the manual's nginx configurations, commands work although one gateway's host is dead.
 # With TLS, nginx sends no login to a gateway that it cannot verify.
 import socket

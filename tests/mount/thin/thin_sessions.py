@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 """The members of a thin mount keep their names, partitions and leases on any other broker."""
 
 import contextlib

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 """A job of `work` or `pipe` runs once, although it outlasts connections, gateways and brokers."""
 
 import contextlib

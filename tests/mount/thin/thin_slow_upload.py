@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 # While a write arrives slowly, the gateway keeps sending signs of life. The client's pings cannot
 # cause them, because they wait behind that write.
 from proxies import Proxy, relay

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # work and pipe keep their guarantees while gateways and brokers are killed and reloaded. They stop
 # at SIGTERM although their gateway is silent, and fail when their login is revoked. `file write`
 # stores a line without a newline as a whole, or reports a failure.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The console shows the size of both tiers and the upload lag, and reports an outage of the store.
 # Every mount of a cluster has the same figures, with or without a replica.
 from browser import Browser

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # `health` names the cause while the object store denies requests, and reports lost objects.
 import glob
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """Three brokers upload one copy. A wiped replica copies only the local tail, and a broker with
 another store evicts nothing."""
 import glob

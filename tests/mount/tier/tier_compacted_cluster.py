@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 """A compacted partition loses its only in-sync replica. The new leader downloads the records that
 it lacks, and its follower copies them (rule 10)."""
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow alone timeout=480
 """A compressing Kafka producer fills a topic with 100 partitions on three brokers. Some partitions
 get full ranges, and the brokers' memory stays bounded while they upload the backlog."""
 import glob

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 """Neither a future timestamp nor a trickle of records keeps uploaded records on the local disk."""
 from backups import *
 from t import *

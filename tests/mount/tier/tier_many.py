@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300
 """Each way to read many cold partitions returns all records, and downloads each block about once.
 The first blocks alone are three times larger than the cache."""
 import base64

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A bucket mount of a cluster's S3 store only reads, makes no request for status files, serves the
 # gateways, and reports an outage, corrupt objects and wrong settings.
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300
 """A partition with more ranges than fit into its root manifest survives retention, sweeps, `verify`
 and `restore --copy` (rule 4)."""
 import glob

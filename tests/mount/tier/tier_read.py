@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 # Every reader gets the same result from a tiered topic as from a local one with the same records.
 # A corrupt or missing object is EIO, with its name in `errors`.
 import glob

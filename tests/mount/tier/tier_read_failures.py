@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # The table in docs/operations/tiered-storage.md. Each failure of the store gives each kind of
 # reader the documented result, and `errors`, the log and a metric show the cause. No reader skips
 # records.

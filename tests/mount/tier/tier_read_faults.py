@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A client-only mount without a store reads cold records through a replica. Status files make no
 # request, hot partitions do not wait for a slow store, and an outage is EHOSTUNREACH.
 import glob

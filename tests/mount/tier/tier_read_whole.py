@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """A read of a cold partition file is complete across blocks, ranges and tiers, on every mount."""
 import glob
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 """One broker repairs its store: in the background, after the store was emptied, and from the
 ranges of its ancestors. It also moves to another store."""
 import shutil

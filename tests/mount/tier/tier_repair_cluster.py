@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 """Three brokers repair compressed, transactional and compacted records. Some records are only on a
 follower. Records that are nowhere are reported, and neither file nor Kafka readers skip them."""
 from backups import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 """A repair ends if the local log is corrupt or has gaps, and never brings a deleted key back."""
 import shutil
 

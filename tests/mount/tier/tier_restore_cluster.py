@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """A cluster with spread groups is restored from its store, and grows to three brokers again."""
 import os
 import shutil

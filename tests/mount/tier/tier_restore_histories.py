@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 """A take-over stops the old cluster, and rejects a swept snapshot. A restore test never becomes
 the backup, and can be removed."""
 import glob

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 """After a restore, a producer of lines resumes exactly, and a JSON producer skips nothing."""
 import glob
 import json

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The log counts each record that retention deletes from a tiered topic once, with the reason,
 # whichever tiers had it. Local retention and delete-records are not counted.
 from buckets import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 """A clean shutdown uploads the remaining records and writes a snapshot. It also ends if the store
 fails or does not respond."""
 import errno

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits
 """`status`, the metrics, the HTTP API and ListOffsets report both tiers, without a request to the
 store (rule 13). They also show an outage (rule 12), and borrowed objects (rule 9)."""
 import pathlib

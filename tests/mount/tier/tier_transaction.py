@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """A standalone broker evicts the records of a committed transaction, and a crash right afterwards
 neither loses nor duplicates them."""
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A file of records that is not empty can only be appended to. An empty one acts like a new file.
 import shutil
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # cp -a, rsync -a and tar take the whole mount and come to their end with every record; a program
 # that reads every file at once gets all of them; writers that append check each other.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # What makes, moves and removes names gives the errno of the table in every place of the mount, and
 # leaves all as it was.
 import socket

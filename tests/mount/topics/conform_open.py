@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Every combination of open flags on every kind of file gives what the table says, and leaves all
 # as it was.
 import itertools

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower=quick remote=quick thin
 # `all` merges the partitions by timestamp, each in its order; all@-N is the last N of all
 # together; `all` has no offsets.
 from t import *

@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# flags: slow
+# Not run on a follower: it limits the file descriptors of one broker.
 # However many partitions one request is about, it takes no more descriptors than there are: of a
 # topic that has more partitions than the broker has descriptors, all is written, made stable, read
 # and sought in.

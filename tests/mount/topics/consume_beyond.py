@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # An offset past the end of the log belongs to another log or to lost records. In every format, the
 # read fails once with ESTALE and an error message, and then resumes at the end. A read exactly at
 # the end waits.

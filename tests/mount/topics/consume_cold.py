@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Bytes that are not in the page cache are read in and given, by every way of reading: nobody
 # sees EAGAIN.
 import subprocess

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: follower=quick remote thin
 # tail -f and tail -F print what is appended, to a partition, to errors, and by cat from a stream.
 . "$LIB/lib.sh"
 

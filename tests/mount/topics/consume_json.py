@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # json is exact: members, their order, their spelling, what is not UTF-8, and nothing else.
 from t import *
 

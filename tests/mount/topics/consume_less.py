@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # less shows a partition in a terminal, goes to its end and follows it, and lets go of a waiting
 # stream at Ctrl-C.
 import fcntl

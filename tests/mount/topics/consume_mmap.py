@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A shared mapping cannot change a partition. A private mapping of the partition file has each byte
 # at its position, and raises SIGBUS for a deleted record. sendfile copies the whole partition.
 import mmap

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A mapping of a partition has every byte, even if later segments are closed, compressed or not in
 # the page cache, and even if the reader receives signals during its page faults.
 import glob

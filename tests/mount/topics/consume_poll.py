@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # poll, select and epoll tell when a stream has more; O_NONBLOCK, set at open or later by fcntl,
 # gives EAGAIN at its end.
 import fcntl

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick follower remote thin
 # Streams and ranges begin, and ranges end, at every kind of position, in lines, json and msg
 # alike; both ends of a range are fixed at open.
 from t import *

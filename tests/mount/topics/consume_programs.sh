@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: quick timeout=120 follower remote thin
 # Programs that read a file read a partition as they would read a file of the same bytes.
 . "$LIB/lib.sh"
 

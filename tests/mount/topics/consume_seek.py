@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A stream's handle can be read again where it has been, at least its last MiB, and nowhere else:
 # that is ESPIPE.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # splice() and sendfile() either copy a file or fail, so that a program falls back to read(). They
 # never report a false end, commit a record, or wait while they lock a pipe. stat() shows no change.
 import ctypes

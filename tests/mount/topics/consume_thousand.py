@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow alone follower remote
 # 1,000 readers wait on one partition without a thread for each, and one append wakes them all.
 import threading
 from t import *

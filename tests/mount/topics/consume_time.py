@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# flags: follower thin
+# Not run on a client-only mount: a read of a time range returns fewer bytes per call there.
 # Timestamps may run backwards: @TIME is the first record with that timestamp or a later one, in
 # every form and over many segments, and the same after a restart. A window between two times gives
 # the records whose own time lies in it.

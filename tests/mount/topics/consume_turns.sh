@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: follower remote thin
 # Several programs take turns on one descriptor of a partition, a stream, a range, in any format:
 # each gets its own lines and none is lost, for the shell seeks back to the end of its line.
 . "$LIB/lib.sh"

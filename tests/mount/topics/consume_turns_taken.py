@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# flags: slow
+# Not run on a follower: each of its 61,000 writes would wait for the other brokers.
 # A read of `all` that has much to look for gives way to others, and still gives exactly the last N
 # of all together by timestamp, and merges what lies in more partitions than are decoded at a time.
 from t import *

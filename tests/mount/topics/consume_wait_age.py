@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: remote thin
 # A stream without a group takes wait=, and a position can be an age, which a reload does not move.
 from t import *
 

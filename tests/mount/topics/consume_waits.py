@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick follower remote thin=quick
 # A stream waits at its end, and for a time that is not written yet, in every format.
 from t import *
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower thin
 # In every config, in cluster/control and in a link's control, a line takes effect only at its
 # newline, at fsync() or at close(), even if its first piece is a whole command.
 from pieces import send, setting, write

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # Control files join a line that is written in pieces, and never apply a part of it.
 import threading
 

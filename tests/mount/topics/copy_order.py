@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A copy of a topic keeps the order of each partition, whatever the target's number of partitions.
 from t import *
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=200 follower thin
 # A standard tool gets the right bytes of a range, a stream or a partition with deleted records, or
 # it fails.
 import shutil

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: thin
 # Programs that walk a tree (find, du, ls -lR, grep -r, tar, df) come to their end in the mount,
 # wait for nothing, see every file once and change nothing.
 . "$LIB/lib.sh"

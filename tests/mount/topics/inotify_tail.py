@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow thin
 """The tail of uutils waits for inotify events, and follows a Kafka producer across a reload."""
 
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # flock and fcntl locks hold across processes and across every open of a file, wait, can be
 # interrupted, and end with their holder.
 import fcntl

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120
 # The kernel keeps names that nobody has open, also those below a directory that was deleted, until
 # it is short of memory: the broker does not wait for that.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # A listing is complete however long it is, ls sees topics come and go, and rewinddir starts again
 # with what is there now.
 import ctypes

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # What does not exist here is EPERM with a sentence: other names, links, renames, removals, writing
 # to a position; and everything stays as it was.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # Names with a position and a format resolve when they are looked up, are not listed, and one that
 # does not parse is ENOENT; errors says what a position looks like.
 from t import *

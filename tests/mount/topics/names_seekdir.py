@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # A directory may be read from any position, and rewinding it shows what has been made since.
 import ctypes
 from t import *

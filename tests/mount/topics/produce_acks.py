@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower=quick remote=quick thin
 # acks=0, 1 and all, fsync, O_SYNC and O_DSYNC all produce, and what they acknowledged is there
 # after a kill.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower thin
 # Only a file with O_APPEND continues after a rejected line. Its next fsync() and its close() then
 # fail. Both rules survive a reload, which for a thin mount is a failover.
 from t import *

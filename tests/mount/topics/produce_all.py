@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # What is appended to `all` without keys spreads over the partitions, the lines of one write stay
 # together and in order; JSON lines choose their partition, and a write is checked whole before
 # any.

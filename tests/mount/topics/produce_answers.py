@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A produce file opened read-write answers: reading it gives a line of JSON for each record written
 # through it. None due is EOF; answers that nobody reads are dropped with ESTALE once.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # truncate to the present size, utimens, and chmod or chown that change nothing succeed and do
 # nothing; any other size is EPERM. Through a file that is open for
 # writing chmod and chown do nothing either, or copies would store their records and fail then.

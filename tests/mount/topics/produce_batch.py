@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower=quick thin
 # .batch files accept and return Kafka record batches. Keys, headers, timestamps and binary values
 # are preserved. Data read from one topic can be written to another in pieces of any size.
 import struct

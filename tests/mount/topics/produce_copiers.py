@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=120 follower thin
 # Every program that copies a file with an invalid line to a topic fails, however it repeats the
 # bytes, and stores nothing after that line.
 import pwd

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: follower remote thin
 # cat a/0.json >> b/0.json copies a partition with keys, headers, timestamps and bytes of any kind.
 . "$LIB/lib.sh"
 

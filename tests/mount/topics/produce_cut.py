@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower thin
 # The start of a line never becomes a record if its writer is killed, its connection is lost, or the
 # broker stops. A writer that finishes normally still needs no newline.
 import threading

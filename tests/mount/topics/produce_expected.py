@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A write to PARTITION@OFFSET is stored only if its first record gets that offset, in every format.
 # A rejected write stores nothing, and does not move the offset that the open file expects.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # hot.keys spreads a key's records over the partitions by their values, says so in status, and
 # leaves other keys where Kafka puts them.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# Not run on a follower: a last line that close() completes is still in flight when close() returns.
 # JSON files are accepted as editors save them, and a topic can be copied into one with a different
 # number of partitions. A failed import reports the line number in its file and the records stored
 # before it.

@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# flags: quick thin
+# Not run on a follower: a last line that close() completes is still in flight when close() returns.
 # .json takes one object a line: key, value, headers, timestamp, each with a base64 form; a value
 # that is no string is stored as its JSON text, byte for byte; what is printed is taken back.
 from t import *

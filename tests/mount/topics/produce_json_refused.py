@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A line that is no record is EINVAL with a sentence, and nothing of its write is stored.
 from t import *
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # by-key/KEY appends records with that key, to the partition where Kafka's murmur2 puts it; the key
 # is the name literally, and write only.
 import base64

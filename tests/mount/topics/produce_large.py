@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # One write of up to 1,044,480 bytes is atomic: its lines are consecutive records of one batch. The
 # kernel splits longer ones: each piece is atomic, and a line cut by a split is still one record.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # A line that becomes too long is EMSGSIZE: what was kept of it is dropped, and its rest is refused
 # too, up to and with the write that holds its newline. (Repetitions: produce_repeated.py.)
 from t import *

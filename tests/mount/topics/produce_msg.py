@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # In msg one write is one record of any bytes, newlines, NULs and none at all included, up to
 # 1,044,480 bytes and max.message.bytes; a longer one is EMSGSIZE and not stored.
 from t import *

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: quick follower remote thin=quick
 # What appends to a file produces: the programs of every day, each line a record, in order, and the
 # .data files hold the same bytes as the partition.
 . "$LIB/lib.sh"

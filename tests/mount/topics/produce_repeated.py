@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # With O_APPEND, an error that is caused by the data is reported once. Buffered writers resend the
 # same bytes with new ones appended. The broker then skips the invalid line, stores everything else
 # exactly once, and fails the close.

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: follower remote thin
 # rsync --inplace copies a file into an empty partition, and out of any. It cannot append.
 . "$LIB/lib.sh"
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # Files that are opened read-write can seek. Every write appends regardless of the position, and
 # SEEK_END agrees with stat. Reads continue with the next acknowledgment, even if the reader reads
 # ahead and seeks back.

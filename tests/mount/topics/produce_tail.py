@@ -1,4 +1,6 @@
 #!/usr/bin/env python3
+# flags: quick thin=quick
+# Not run on a follower: a last line that close() completes is still in flight when close() returns.
 # A line without its newline is kept for its open file until a later write completes it, fsync ends
 # it, or the last close does; closes of duplicates and exits of children end nothing.
 from t import *

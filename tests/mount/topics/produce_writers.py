@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote
 # 64 writers at once: no line is torn, all are there once, and each writer's stand in its order.
 from t import *
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=240 repeat=kills-random
 # Random calls, in lives of the broker that end by kill -9, under writers or not, or by a stop,
 # leave what a model of topics as lists says: what was answered is there, what was not is there
 # whole or not at all, and nothing else. The seed is printed; TOPICFS_SEED repeats it.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # If compaction, retention or a schema change alters a range after it was sized, reads fail with
 # ESTALE and never return other bytes. The next open has the new size.
 from ranges import check, read_on, unsized

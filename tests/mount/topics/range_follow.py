@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # fstat() after the end of `all` moves that end. Earlier bytes never change, other readers still
 # end, and deleted records are reported.
 import ranges

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=300 remote
 # Sizing a large range is interruptible, takes bounded memory and is not repeated. Threads can read
 # it at once, also from disk and across many partitions. Corruption is never taken for the end.
 import concurrent.futures

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: remote
 # A read far into `all` renders only the records near its position. It gives the bytes of a
 # sequential read, whatever the order of the timestamps.
 import random

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower remote thin
 # An open range has its true size, and gives the same bytes at any position, through a mapping and
 # sequentially, also after appends that change the order of the merge.
 import random

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow waits timeout=120
 # The tools of all three families show a Kafka producer's records. Their cat never locks a worker
 # out of its pipe, whether or not the broker may inspect the system calls of other processes.
 from clients import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # Each family's tail -f follows a large JSON file, also across a reload and a crash.
 from families import *
 

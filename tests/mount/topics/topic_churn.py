@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # Topics that are made, grown, cut by retention and deleted under their readers and writers give
 # ESTALE, ENODEV, ENOENT and EEXIST, and nothing else; the broker goes on.
 import random

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # A write to config is applied whole or not at all: one unknown name or bad value is EINVAL,
 # changes nothing, and stands in errors as a sentence.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # When a topic is deleted its waiting readers are woken with ENODEV, and so is every later use of
 # its open files; a new topic of the same name has nothing of it.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # num.partitions only grows; new partitions are there at once, old ones keep what they hold, and a
 # stream of `all` follows the new ones.
 from t import *

@@ -1,4 +1,5 @@
 #!/bin/bash
+# flags: quick thin=quick
 # mkdir makes a topic with one empty partition, ls shows its files and only them, rmdir deletes it
 # with its data.
 . "$LIB/lib.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # Topic names are Kafka's: what is none is EINVAL or ENAMETOOLONG, and names that differ only in
 # "." and "_" clash.
 from t import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # rm -r, find -delete and Python's rmtree destroy nothing: a process that was refused an unlink
 # below a topic gets ENOTEMPTY from rmdir of it, another one does not.
 import shutil

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: thin
 # status has one line a partition: leader, epoch, replicas, in-sync set, offsets, sizes, identity;
 # and cluster/partitions the same lines of every topic, without the identity.
 from t import *

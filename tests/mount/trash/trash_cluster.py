@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=240
 # A tiered topic of a cluster is deleted and restored under either name, with live Kafka clients, a
 # mirror, an open transaction and a broker that is down. Its entry does not block a drain, and a
 # purge removes its objects.

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow timeout=180
 # The console restores and purges the trash, and shows a group's name as text.
 import os
 

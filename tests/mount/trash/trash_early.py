@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=180
 # A full disk purges only entries that free useful space, and no more than it needs. Empty topics do
 # not push out records, even those on other brokers. Every mount reports an early purge.
 import os

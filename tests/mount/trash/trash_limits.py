@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: timeout=120
 # The trash pauses retention, expires its entries, evicts them early with a report, uses up no
 # quota, and follows the permissions of the original name.
 import os

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: quick thin=quick
 # A deleted topic or group is gone for its clients, stays readable in trash/, and comes back with
 # its state under either name, also after a crash or a reload.
 import os

@@ -4,7 +4,7 @@
  */
 #include "lib/protocol/share_ticket.h"
 #include "lib/record/record_wire.h"
-#include "tests/lib/add_original.h"
+#include "tests/lib/fixtures/add_original.h"
 #include "tests/sim/kafka/simsocket.h"
 
 #include <errno.h>

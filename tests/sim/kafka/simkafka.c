@@ -1,7 +1,7 @@
 #include "tests/sim/kafka/simkafka.h"
 
 #include "lib/record/record_wire.h"
-#include "tests/lib/add_original.h"
+#include "tests/lib/fixtures/add_original.h"
 
 #include <endian.h>
 #include <stdio.h>

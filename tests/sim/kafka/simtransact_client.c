@@ -2,7 +2,7 @@
 
 #include "daemon/core/host.h"
 #include "lib/record/record_wire.h"
-#include "tests/lib/add_original.h"
+#include "tests/lib/fixtures/add_original.h"
 
 #include <errno.h>
 #include <fcntl.h>

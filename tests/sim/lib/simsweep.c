@@ -1,7 +1,7 @@
 #include "tests/sim/lib/simsweep.h"
 
 #include "lib/base/log.h"
-#include "tests/lib/part.h"
+#include "tests/lib/fixtures/part.h"
 #include "tests/sim/lib/simmemory.h"
 
 #include <errno.h>

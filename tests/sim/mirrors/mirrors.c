@@ -7,7 +7,7 @@
 #include "tests/sim/mirrors/regions.h"
 
 #include "lib/base/hash.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 
 #include <errno.h>
 #include <stdatomic.h>

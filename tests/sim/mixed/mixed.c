@@ -10,7 +10,7 @@
  *   mixed 1 SEED      prints the history of that seed
  */
 #include "store/store_impl.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/faults/simfaults.h"
 #include "tests/sim/kafka/simkafka.h"
 #include "tests/sim/kafka/simtransact.h"

@@ -4,7 +4,7 @@
  * failover loads the chunks as they were last stored, and some holders reclaim their leases.
  */
 #include "daemon/coordinators/core/queue_record.h"
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
  *
  *   lost_objects 1 SEED      prints the history of that seed
  */
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/rules/simrules.h"
 #include "tests/sim/tier/simtier.h"
 

@@ -5,7 +5,7 @@
  *
  *   take_over 1 SEED      prints the history of that seed
  */
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/rules/simrules.h"
 #include "tests/sim/tier/simtier.h"
 

@@ -9,7 +9,7 @@
  *
  *   tiered 1 SEED      prints the history of that seed
  */
-#include "tests/lib/seeds.h"
+#include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/faults/simfaults.h"
 #include "tests/sim/kafka/simkafka.h"
 #include "tests/sim/kafka/simtransact.h"

@@ -1,6 +1,6 @@
 /* Tests which voters a cluster can lose and still have a quorum. */
 #include "daemon/cluster/cluster.h"
-#include "tests/lib/metadata_brokers.h"
+#include "tests/lib/fixtures/metadata_brokers.h"
 
 /* Returns metadata with brokers 1 to 4, of which the first cnt are voters. */
 static struct metadata *voting(unsigned cnt)

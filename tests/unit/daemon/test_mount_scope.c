@@ -5,7 +5,7 @@
 #include "raft/metadata/access/acls.h"
 #include "raft/metadata/access/scope.h"
 #include "raft/metadata/access/users.h"
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 #include <linux/fuse.h>
 

@@ -1,7 +1,7 @@
 /* Tests that the metadata log applies Raft's updates correctly when several arrive together. */
 #include "raft/metadata/metadata.h"
 #include "raft/metalog/quorum.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #define SELF 1U
 #define LEADER 2U

@@ -1,7 +1,7 @@
 /* Tests a cursor on a partition that another broker hosts. The test plays that broker. */
 #include "replication/part_cursor.h"
 #include "replication/part_replica.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #define SELF 1U
 #define OTHER 2U

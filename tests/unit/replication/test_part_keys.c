@@ -3,7 +3,7 @@
 #include "replication/part_remote_impl.h"
 #include "store/log/key_index.h"
 #include "store/sequences.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #define LEADER 1U
 #define KEYS 8U

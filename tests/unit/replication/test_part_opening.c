@@ -3,7 +3,7 @@
  * log must complete, even if a caller that cannot wait opens queued logs in the meantime.
  */
 #include "replication/part_impl.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #define PARTS 12U
 

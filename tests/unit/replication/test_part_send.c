@@ -5,7 +5,7 @@
  */
 #include "replication/part_replica.h"
 #include "store/sequences.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #define SELF 1U
 #define INCARNATION 100

@@ -3,7 +3,7 @@
  * evicted the oldest ones. Every call of part.h must give the same result for both.
  */
 #include "replication/part_cursor.h"
-#include "tests/lib/tier_fixture.h"
+#include "tests/lib/fixtures/tier_fixture.h"
 
 /* ---- Comparing ---- */
 

@@ -1,4 +1,4 @@
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #include "lib/base/hash.h"
 #include "store/copy.h"

@@ -2,7 +2,7 @@
 #include "store/copy.h"
 #include "store/log/cleaner.h"
 #include "store/log/plog_impl.h"
-#include "tests/lib/copy_fixture.h"
+#include "tests/lib/fixtures/copy_fixture.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
  */
 #include "store/copy.h"
 #include "store/log/plog_impl.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 static struct plog *open_both(struct fixture *f, bool kill)
 {

@@ -1,10 +1,10 @@
 /* The key index in a whole store. tests/sim/model_keys.c covers crashes and failing calls. */
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #include "store/copy.h"
 #include "store/log/key_impl.h"
-#include "tests/lib/key_scan.h"
-#include "tests/lib/mixed_batches.h"
+#include "tests/lib/fixtures/key_scan.h"
+#include "tests/lib/fixtures/mixed_batches.h"
 
 #define FIRST "orders-0/00000000000000000000"
 #define BATCH_MAX 2000U

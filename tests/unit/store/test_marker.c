@@ -1,5 +1,5 @@
 /* Missing segments in a compacted log, on a single broker. */
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #include "lib/base/hash.h"
 #include "store/checkpoint.h"

@@ -2,7 +2,7 @@
  * Tests opening logs in the background. A helper thread recovers the log, with the same result as
  * if the owner thread had opened it. A concurrent deletion or shutdown must lose nothing.
  */
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 /* The STORE_OPENED events received. */
 struct opened {

@@ -2,7 +2,7 @@
  * Lines that are owed a description: what an fsync, a stop and a start make of them.
  */
 #include "store/store_impl.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #define META "orders-0/00000000000000000000.meta"
 

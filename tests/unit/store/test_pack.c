@@ -1,4 +1,4 @@
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #include "store/copy.h"
 #include "store/log/pack.h"

@@ -1,4 +1,4 @@
-#include "tests/lib/mixed_batches.h"
+#include "tests/lib/fixtures/mixed_batches.h"
 #include "tests/unit/store/plog_fixture.h"
 
 #define CNT 3000U

@@ -1,5 +1,5 @@
 /* Tests retention by time with an unreliable wall clock, and advancing the log start offset. */
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #define MINUTE 60000LL
 #define DAY (24 * 60 * MINUTE)

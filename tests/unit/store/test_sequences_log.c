@@ -1,7 +1,7 @@
 /* Producer sequences survive retention, compaction, truncation and power loss. */
 #include "store/copy.h"
 #include "store/sequences_log.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #define SNAPSHOT "orders-0/" SEQUENCES_FILE
 #define PRODUCERS 4

@@ -2,7 +2,7 @@
  * Logs with mirrored batches and skips. Seeded histories compare every lookup with a model, on the
  * log and on a replica of it. The other cases check single rules.
  */
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #include "store/copy.h"
 #include "store/log/plog_impl.h"

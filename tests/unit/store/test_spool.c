@@ -4,7 +4,7 @@
 #include "store/disk/spool.h"
 #include "store/erase.h"
 #include "store/log/segment.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #define LINE_LEN 50U
 #define DATA_PATH "orders-0/00000000000000000000.data"

@@ -1,5 +1,5 @@
 #include "store/log/segment.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 static void test_a_fresh_directory_gets_its_ids(void **state)
 {

@@ -3,7 +3,7 @@
  */
 #include "store/checkpoint.h"
 #include "store/log/segment.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 static bool has(struct fixture *f, const uint8_t id[16])
 {

@@ -4,7 +4,7 @@
  */
 #include "store/copy.h"
 #include "store/store_impl.h"
-#include "tests/lib/store_fixture.h"
+#include "tests/lib/fixtures/store_fixture.h"
 
 #include <sys/uio.h>
 

@@ -1,4 +1,4 @@
-#include "tests/lib/blockpool.h"
+#include "tests/lib/fixtures/blockpool.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* Tests the rebalance planner, the rebalance commands, and placement on hosts. */
 #include "raft/metadata/balance.h"
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 #include <time.h>
 

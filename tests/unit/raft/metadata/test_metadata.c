@@ -1,5 +1,5 @@
 #include "raft/metadata/versions/table.h"
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 static struct metadata_cmd create_cmd(const char *name, uint32_t number, uint32_t partition_cnt)
 {

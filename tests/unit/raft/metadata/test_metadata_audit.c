@@ -1,6 +1,6 @@
 /* Tests auditing in the state machine: the records, the outbox and the audit topic's protection. */
 #include "raft/metadata/access/users.h"
-#include "tests/lib/metadata_brokers.h"
+#include "tests/lib/fixtures/metadata_brokers.h"
 
 #define BROKER_UID 900U
 #define BY(id) .actor = { true, (id) }, .time_ms = NOW_MS

@@ -5,7 +5,7 @@
  * that were in sync at the last write and have not lost their page cache or disk since. Only these
  * brokers may lead, unless none was left and the controller had to appoint another.
  */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 #define NODE_CNT 5U
 #define TOPIC_CNT 4U

@@ -1,5 +1,5 @@
 /* Tests when a pending erasure ends. Every command is followed by a snapshot and a restart. */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 static struct metadata *md;
 

@@ -1,5 +1,5 @@
 /* Groups as objects of the metadata, and the topics of the broker's own that they need. */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 static struct metadata_cmd create_cmd(const char *name, uint32_t number)
 {

@@ -2,7 +2,7 @@
  * Tests the operator's commands: reassign, add, drain and remove. It checks which commands are
  * rejected, and that no replica is dropped before other replicas have its records.
  */
-#include "tests/lib/metadata_brokers.h"
+#include "tests/lib/fixtures/metadata_brokers.h"
 
 static int tell(struct metadata *md, enum metadata_kind kind, uint32_t node)
 {

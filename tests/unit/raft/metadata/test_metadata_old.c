@@ -1,6 +1,6 @@
 /* Snapshots and logs that earlier releases have stored. */
 #include "raft/metadata/versions/table.h"
-#include "tests/lib/metadata_brokers.h"
+#include "tests/lib/fixtures/metadata_brokers.h"
 
 /*
  * For each of the versions 1 to 13, the file has a snapshot of that version, and then the same

@@ -1,4 +1,4 @@
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 static unsigned number_of(const char *name)
 {

@@ -1,5 +1,5 @@
 /* Tests each user's share of the topics, groups, subjects and schemas. */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 #define ANNA 1001U
 #define BOB 1002U

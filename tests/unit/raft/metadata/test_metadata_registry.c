@@ -1,5 +1,5 @@
 /* Tests references, modes and the global settings of the registry in the metadata. */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 static struct metadata_cmd command(const char *name, enum metadata_kind kind, uint32_t version)
 {

@@ -1,6 +1,6 @@
 /* Tests how each cluster event changes the replicas and the leader of a partition. */
 #include "raft/metadata/metadata_state.h"
-#include "tests/lib/metadata_brokers.h"
+#include "tests/lib/fixtures/metadata_brokers.h"
 
 /* ---- From one broker to several ---- */
 

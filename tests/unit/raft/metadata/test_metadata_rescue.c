@@ -1,5 +1,5 @@
 /* Tests the metadata of a broker that is rescued from a cluster, and growing a new cluster. */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 static void joins(struct metadata *md, uint32_t node, uint64_t incarnation)
 {

@@ -1,7 +1,7 @@
 /* Tests the internal topics whose names a user may have taken, from the log and from a snapshot. */
 #include "lib/base/name.h"
 #include "raft/metadata/access/acls.h"
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 #define APPLY(...) apply(md, &(struct metadata_cmd){ __VA_ARGS__ })
 #define PROPOSE(...) metadata_check_proposal(md, &(struct metadata_cmd){ __VA_ARGS__ }, message)

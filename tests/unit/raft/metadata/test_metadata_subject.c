@@ -1,5 +1,5 @@
 /* Tests subjects and their schemas in the metadata. */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 static struct metadata_cmd subject_cmd(const char *name, enum metadata_kind kind)
 {

@@ -1,5 +1,5 @@
 /* Tests the commands of tiered storage: fencing, generations, deleted topics and snapshots. */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 static const uint8_t topic_id[16] = "orders";
 

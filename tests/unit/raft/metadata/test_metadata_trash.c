@@ -1,5 +1,5 @@
 /* Tests the trash and the VERSION command that enables it, from the log and from a snapshot. */
-#include "tests/lib/metadata_brokers.h"
+#include "tests/lib/fixtures/metadata_brokers.h"
 
 #define APPLY(...) apply(md, &(struct metadata_cmd){ __VA_ARGS__ })
 #define VERSION(...) APPLY(.kind = METADATA_VERSION, .upgrade = { __VA_ARGS__ })

@@ -2,7 +2,7 @@
  * Tests replica and leader placement in a large cluster: 100 brokers in 10 racks, with 10,000
  * partitions.
  */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 #include <time.h>
 

@@ -2,7 +2,7 @@
 #include "lib/base/hash.h"
 #include "store/copy.h"
 #include "store/tier/manifest.h"
-#include "tests/lib/copy_fixture.h"
+#include "tests/lib/fixtures/copy_fixture.h"
 #include "tests/unit/store/tier/golden.h"
 
 static const struct tier_owner OWNER = { "orders", { 1, 2, 3 }, 7 };

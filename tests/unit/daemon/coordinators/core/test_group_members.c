@@ -1,4 +1,4 @@
-#include "tests/lib/group_fixture.h"
+#include "tests/lib/fixtures/group_fixture.h"
 
 /* ---- Who may join ---- */
 

@@ -1,4 +1,4 @@
-#include "tests/lib/group_fixture.h"
+#include "tests/lib/fixtures/group_fixture.h"
 
 static void test_offsets_are_kept_by_topic_and_partition(void **state_)
 {

@@ -1,5 +1,5 @@
 #include "daemon/coordinators/core/group_record.h"
-#include "tests/lib/group_fixture.h"
+#include "tests/lib/fixtures/group_fixture.h"
 
 static struct buf out;
 

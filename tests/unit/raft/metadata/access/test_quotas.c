@@ -1,6 +1,6 @@
 #include "raft/metadata/access/quotas.h"
 
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 #define ANNA 1001U
 #define BOB 1002U

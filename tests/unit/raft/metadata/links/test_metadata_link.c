@@ -1,5 +1,5 @@
 /* Tests the commands of links, the states of mirrors, and their snapshots. */
-#include "tests/lib/metadata_fixture.h"
+#include "tests/lib/fixtures/metadata_fixture.h"
 
 #define TOPIC_ID "the topic's id.."
 #define IDS ((struct word){ TOPIC_ID, 16 })

@@ -26,7 +26,8 @@ def build_rust(name: str, code: str) -> list[str]:
     Path("src/bin").mkdir(parents=True, exist_ok=True)
     Path(f"src/bin/{name}.rs").write_text(code, encoding="utf-8")
     Path("Cargo.toml").write_text(re.search(r"```toml\n(.*?)```", SECTIONS["Rust"], re.S)[1])
-    target = os.environ["BUILD"] + "/cargo"
+    target = os.environ["CACHE"] + "/cargo"
+    os.makedirs(target, exist_ok=True)
     with open(target + ".lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         # A cargo from rustup looks for its toolchain in HOME, which the runner replaces.
@@ -50,7 +51,7 @@ def build(language: str, name: str, code: str) -> list[str]:
         f.write(code)
     if language == "Go":
         run("go", "build", "-o", name, name + ".go", cwd=CASE_DIR, limit_s=200,
-            env={"GOCACHE": os.environ["BUILD"] + "/go-cache", "CGO_ENABLED": "0"})
+            env={"GOCACHE": os.environ["CACHE"] + "/go", "CGO_ENABLED": "0"})
         return ["./" + name]
     if language == "Java":
         run("javac", "-J-XX:TieredStopAtLevel=1", "-cp", CLASS_PATH, name + ".java", cwd=CASE_DIR,

@@ -4,7 +4,7 @@
         assert_eq(201, web.post("topics/t/messages", {"value": "x"}).status)
         assert_eq("x", web.get("topics/t/messages").json["messages"][0]["value"])
 
-Every response is validated against the API specification (tests/lib/schema.py).
+Every response is validated against the API specification (tests/lib/clients/schema.py).
 """
 import http.client
 import json

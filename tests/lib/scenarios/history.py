@@ -1,5 +1,5 @@
 """Records what programs did on the mounts of a cluster, and checks that history for anomalies.
-judge() is a pure function. tests/lib/history_selftest shows that it detects each of these:
+judge() is a pure function. history_selftest shows that it detects each of these:
 
     lost       an acknowledged line is missing
     doubled    a line is stored twice

@@ -1,4 +1,4 @@
-"""The client processes of tests/lib/load.py: `load_clients.py ROLE NAME TARGET JOURNAL`.
+"""The client processes of tests/lib/scenarios/load.py: `load_clients.py ROLE NAME TARGET JOURNAL`.
 
 Each client appends its results to its journal, one event per line, and finishes its work at
 SIGTERM. TARGET is a list of gateways, or a mount for the roles `writer`, `shipper` and `worker`.

@@ -12,18 +12,25 @@ import os
 import re
 import subprocess
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-LISTS = {"mount": "tests/mount/cases", "golden": "tests/golden/cases",
-         "mount-long": "tests/mount/cases_long"}
+import cases
+
+ROOT = os.path.abspath(os.path.dirname(__file__) + "/../../..")
+# The arguments of cases.find() for each layer of cases.
+LISTS = {"mount": ("tests/mount", ""), "golden": ("tests/golden", ""),
+         "mount-long": ("tests/mount", "long")}
+LIB_FOLDERS = ("tests/lib",
+               *(f"tests/lib/{n}" for n in ("clients", "runner", "scenarios", "servers")))
 # The folders of tests/mount whose cases test how records are written to disk and read from it.
 STORAGE_FOLDERS = ("storage", "topics", "restart", "tier", "exactly_once")
 # These run in part with sanitizers, and again without, which is several times as fast. The second
-# run is complete unless --short is given. See tests/lib/part.h and failed_seeds.h.
+# run is complete unless --short is given. See tests/lib/fixtures/part.h and failed_seeds.h.
 WHOLE = {"sim": ("mixed/mixed", "cluster", "conditional", "growth", "keys", "mirrors/mirrors",
                  "model_plog", "model_groups", "model_replica", "tier/lost_objects"),
          "fault": ("sweep_store", "sweep_clean", "sweep_copy")}
-BUILD_RULES = ("Makefile", "packaging/mk/", "tests/lib/suite")
-CASE_RUNNER = ("tests/lib/run", "tests/lib/waits.py", "tests/lib/lib.sh", "tests/lib/sys")
+BUILD_RULES = ("Makefile", "packaging/mk/", "tests/lib/runner/suite")
+CASE_RUNNER = ("tests/lib/runner/run", "tests/lib/runner/waits.py",
+               "tests/lib/runner/cases.py", "tests/lib/lib.sh", "tests/lib/sys")
+SUITES = {"tests/lib/runner/suite", "tests/lib/runner/long"}
 QUOTED_PATH = re.compile(r"""["'/]((?:docs|examples|packaging)(?=["'/])[\w./-]*"""
                          r"""|tests/(?!mount/\W)[\w./-]+|README\.md)""")
 # What only `make slow-tools` installs.
@@ -38,7 +45,7 @@ class Test:
     layer: str
     name: str
     file: str
-    flags: tuple[str, ...] = ()  # of a case, from its list
+    flags: tuple[str, ...] = ()  # of a case, such as "slow" and "long=PART"
 
 
 class Tree:
@@ -96,11 +103,11 @@ class Tree:
         text = self.text(name)
         words = {*re.findall(r"\b(?:from|import) (\w+)", text),
                  *re.findall(r"""["'/]([\w.]+)(?=["'\s])""", text)}
-        folders = ("tests/lib", folder, folder + "/lib")
+        folders = (*LIB_FOLDERS, folder, folder + "/lib")
         named = {f"{f}/{word}{end}" for f in folders for word in words for end in ("", ".py")}
         quoted = {n for path in QUOTED_PATH.findall(text) for n in self.under(path)
                   if not (re.fullmatch(r"tests/mount/\w+/", path) and n.endswith((".py", ".sh")))}
-        return (self.files & named | quoted) - {"tests/lib/suite", "tests/lib/long"} | \
+        return (self.files & named | quoted) - SUITES | \
             self.under(os.path.splitext(name)[0] + ".")
 
     def closure(self, *names: str) -> frozenset[str]:
@@ -117,13 +124,10 @@ class Tree:
         tests = [Test(layer, os.path.basename(program), program[2:] + ".c")
                  for layer in ("unit", "sim", "fault", "fuzz")
                  for program in self.rules["build-" + layer]]
-        for layer, listing in LISTS.items():
-            paths = {os.path.basename(n): n for n in self.under(os.path.dirname(listing))
-                     if "/lib/" not in n}
-            for words in (line.split("#")[0].split() for line in self.text(listing).splitlines()):
-                if words:
-                    tests.append(Test(layer, os.path.splitext(words[0])[0],
-                                      paths.get(words[0], listing), tuple(words[1:])))
+        for layer, (folder, on) in LISTS.items():
+            tests += [Test(layer, case.name, os.path.relpath(case.file, self.root),
+                           tuple(f"{k}={v}" if v else k for k, v in case.flags.items()))
+                      for case in cases.find(f"{self.root}/{folder}", on)]
         return tests
 
     def own(self, test: Test) -> frozenset[str]:
