@@ -64,8 +64,6 @@ void shared_settings_apply(const struct host *host, bool is_dynamic, struct conf
 	if (!host->cluster)
 		return;
 	c->sync = metadata_syncs_by_default(md);
-	if (!host->cluster)
-		return;
 	config_shared(&host->options->config, &own);
 	/* A client-only mount can restrict its own callers, but it stores no records. */
 	for (unsigned i = 0; host_is_mount(host) && i < OVERRIDE_CNT; i++)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: alone slow timeout=400
+# flags: slow alone timeout=400
 # A transaction with 70 MB of offsets has made the coordinators of release 0.2.0 abort, and has left
 # a batch in their logs that fits in no message. This version finishes that commit, and then serves
 # as much in one request.

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 # flags: timeout=180
-# A stopped cluster of 0.2.0 or 0.3.0 is raised by a quorum of new brokers although one broker is
-# dead. A single broker serves nothing, and stops if it reaches a broker that is too old.
+# A stopped cluster from before 0.5.0 is raised by a quorum of new brokers although one broker is
+# dead. A single broker serves nothing, and stops if it reaches a broker that is too old. The raise
+# ignores upgrade.finalize=manual, and overrides no configured setting with an old default.
 import os
 
 from lib import releases as golden
-from lib.raising import check_raised, check_stops
+from lib.raising import CONFIGURED, MANUAL, check_configured, check_raised, check_stops
 from t import allow_log, assert_errno, wait_until
 from three import Mount, Node
 
@@ -62,7 +63,20 @@ def check(release: str) -> None:
     golden.verify(*(node.data for node in cluster))
 
 
+def check_configuration() -> None:
+    """Both old defaults apply to a cluster from before 0.2.0."""
+    golden.unpack("a5058bed", "cluster-clean")
+    cluster = golden.brokers(3)
+    for node in cluster:
+        node.argv += MANUAL + CONFIGURED
+    with cluster:
+        for node in cluster:
+            check_raised(node)
+            check_configured(node)
+
+
 golden.isolate()
 allow_log("too old|ended after an error|rejected")
 check("fd1a0434")
 check("fc7f0ee8")
+check_configuration()

@@ -1,42 +1,47 @@
 #!/usr/bin/env python3
 # flags: timeout=120
-# A single broker raises an older directory to the version of 0.4.0 even with
-# upgrade.finalize=manual. Finalizing stores the old defaults as dynamic settings, unless the
+# A single broker raises an older directory to the version of 0.5.0 even with
+# upgrade.finalize=manual. That stores the old defaults as dynamic settings, unless the
 # configuration names them. A backup stays as it is, and only its restored copy is raised.
 from lib import releases as golden
-from lib.raising import MANUAL, check_raised, stored_objects
+from lib.raising import (
+    CONFIGURED,
+    LINES,
+    MANUAL,
+    UNCOMPRESSED,
+    check_configured,
+    check_raised,
+    pinned,
+    stored_objects,
+    topic_setting,
+)
 from t import CASE_DIR, TOPICFS, assert_eq, run
 from three import BucketMount, Node
 
-LINES = "broker=all log.storage.format=lines"
-UNCOMPRESSED = "broker=all compression.type=uncompressed"
-CONFIGURED = ["--set", "compression.type=producer", "--set", "log.storage.format=batches"]
+
+def defaults(node: Node) -> tuple[list[str], str]:
+    return pinned(node), topic_setting(node, "once", "compression.type")
 
 
-def pinned(node: Node) -> list[str]:
-    lines = node.read("cluster/overrides").decode().splitlines()
-    return [line for line in lines if "storage" in line or "compression" in line]
-
-
-def compression(node: Node) -> bytes:
-    return node.read("topics/once/config").split(b"compression.type=")[1].split()[0]
-
-
-def finalize(release: str, options: list[str], wanted: list[str]) -> None:
+def finalize(release: str, options: list[str], overrides: list[str]) -> None:
     shown, cluster = golden.unpack(release, "single-killed"), golden.brokers(1)
     node = cluster[1]
     node.argv += MANUAL + options
+    wanted = overrides, "uncompressed" if UNCOMPRESSED in overrides else "producer"
     with cluster:
         check_raised(node)
-        before = compression(node)
-        assert_eq([], pinned(node))
+        assert_eq(wanted, defaults(node), release)
+        if options:
+            check_configured(node)
+        else:
+            assert_eq("true", topic_setting(node, "once", "sync"), release)
         node.append("cluster/control", b"finalize\n")
         node.restart()
-        assert_eq((wanted, before), (pinned(node), compression(node)), release)
-        assert b" gateways=new" in node.read("cluster/controller")
+        assert b"unfinalized" not in node.read("cluster/controller")
+        assert_eq(wanted, defaults(node), release)
         golden.check_files(node, shown, golden.RECORDS)
         node.append("cluster/control", b"set compression.type=\nset log.storage.format=\n")
-        assert_eq(([], b"producer"), (pinned(node), compression(node)), release)
+        assert_eq(([], "producer"), defaults(node), release)
 
 
 def restore(release: str, name: str) -> None:

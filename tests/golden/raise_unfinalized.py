@@ -1,22 +1,23 @@
 #!/usr/bin/env python3
 # flags: slow timeout=180
-# Release 0.4.0 runs on the directories of 0.2.0 or 0.3.0, and is not finalized. A new broker or
-# mount stops next to it, and 0.4.0 then continues on that directory. Once all brokers have stopped,
-# two new ones raise the version, and the third replays that with 0.4.0.
+# Release 0.5.0 runs on the directories of 0.2.0 or 0.4.0, and is not finalized. A new broker or
+# mount stops next to it, and 0.5.0 then continues on that directory. Once all brokers have stopped,
+# two new ones raise the version, and the third replays that with 0.5.0.
 from lib import releases as golden
 from lib.raising import ADVICE, MANUAL, check_raised, check_stops
 from openmetrics import read_metrics
 from t import TOPICFS, allow_log, assert_eq, run
 from three import Mount, Node, release
 
-OLD = release("47e0a9ce")
+OLD = release("4d202322")
+UNFINALIZED, RAISED = 11, 12  # the wire versions of 0.4.0 and 0.5.0
 
 
 def version(node: Node) -> float:
     return read_metrics(node.mnt)[0]["topicfs_finalized_wire_version"]
 
 
-def check(commit: str, old_version: int) -> None:
+def check(commit: str) -> None:
     shown, cluster = golden.unpack(commit, "cluster-killed"), golden.brokers(3)
     one, two, three = cluster
     for node in cluster:
@@ -33,7 +34,7 @@ def check(commit: str, old_version: int) -> None:
         one.install(OLD)
         one.start()
         one.wait_ready()
-        assert_eq([old_version] * 3, [version(node) for node in cluster])
+        assert_eq([UNFINALIZED] * 3, [version(node) for node in cluster])
         golden.check_files(one, shown, golden.RECORDS)
 
         for node in cluster:
@@ -46,12 +47,12 @@ def check(commit: str, old_version: int) -> None:
             check_raised(node)
         three.start()
         three.wait_ready()
-        assert_eq([11] * 3, [version(node) for node in cluster])
+        assert_eq([RAISED] * 3, [version(node) for node in cluster])
         golden.wait_until_online(cluster)
         golden.check_files(three, shown, golden.RECORDS)
 
 
 golden.isolate()
 allow_log("too old|ended after an error|reload")
-check("fd1a0434", 10)
-check("fc7f0ee8", 9)
+check("47e0a9ce")
+check("fc7f0ee8")

@@ -11,6 +11,7 @@ import importlib
 import json
 import os
 import shutil
+import site
 import sys
 import tempfile
 
@@ -26,7 +27,8 @@ os.chdir(top + "/case")
 os.environ |= {"CASE_DIR": os.getcwd(), "TOPICFS": BINARY, "LIB": TESTS + "/lib",
                "SOURCE": os.path.dirname(TESTS)}
 sys.dont_write_bytecode = True
-sys.path += [TESTS + "/lib", TESTS + "/golden"]
+site.addsitedir(TESTS + "/lib")
+sys.path.append(TESTS + "/golden")
 t, golden, faults = map(importlib.import_module, ("t", "lib.releases", "lib.faults"))
 golden.isolate()
 FILLS = {"framings": faults.fill_framings, "large-commit": faults.fill_large_commit}

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Writes RELEASE.tar.xz with that release's binary, as root: make_release.py RELEASE BINARY OUT
 
-single-killed   one broker after kill -9, with all metadata in its log
-single-clean    one broker after a shutdown, with a metadata snapshot
+single-killed   one broker after kill -9; before 0.4.0, with all metadata in its log
+single-clean    one broker after a shutdown; before 0.4.0, with a metadata snapshot
 cluster-killed  three brokers after kill -9, with spread coordinators if the release has them
 cluster-clean   the same after a shutdown
 
@@ -15,6 +15,7 @@ import json
 import os
 import shutil
 import signal
+import site
 import sys
 import tempfile
 
@@ -25,8 +26,10 @@ NAMES = {"29e0ce5": ("cluster-killed", "cluster-clean"),
          "a5058bed": ("single-killed", "single-clean", "cluster-killed", "cluster-clean"),
          "fc7f0ee8": ("single-killed", "cluster-killed"),
          "fd1a0434": ("single-killed", "cluster-killed"),
-         "47e0a9ce": ("single-killed", "cluster-killed")}[RELEASE]
-HAS_TRASH = RELEASE in ("fd1a0434", "47e0a9ce")
+         "47e0a9ce": ("single-killed", "cluster-killed"),
+         "4d202322": ("single-killed", "single-clean", "cluster-killed", "cluster-clean")}[RELEASE]
+HAS_TRASH = RELEASE in ("fd1a0434", "47e0a9ce", "4d202322")
+HAS_ERASURES = RELEASE == "4d202322"
 
 
 def wait_for_backup(node) -> None:
@@ -54,20 +57,33 @@ def fill(name: str, cluster):
         one.append("cluster/control", b"spread\n")
         t.wait_until(lambda: b"spread" not in one.read("cluster/control"), 30, "the spread")
     # A snapshot follows 5,000 commands. Most of them come first, so that they are not audited.
-    if name == "single-clean":
+    ends_with_snapshot = name == "single-clean" and not HAS_TRASH
+    has_fourth = RELEASE in ("47e0a9ce", "4d202322") and "killed" in name
+    if ends_with_snapshot:
         add_commands(one, 4900)
-    elif RELEASE == "47e0a9ce":
-        add_commands(one, 4600)
+    elif has_fourth:
+        add_commands(one, 4500 if HAS_ERASURES else 4600)
+    if HAS_ERASURES:
+        # Logins are private, so committing an offset needs this rule.
+        one.append("cluster/acls", b"allow User:anna read topic t\n")
+        fifth.fill_erased(cluster)
     with golden.fill(one, BINARY) as shown, contextlib.ExitStack() as stack:
         if RELEASE == "fc7f0ee8" or HAS_TRASH:
             shown |= stack.enter_context(second.fill(cluster))
         if HAS_TRASH:
             shown |= third.fill(one)
-        if RELEASE == "47e0a9ce":
-            shown |= fourth.fill(cluster, add_commands)
-        if name == "single-clean":
+        if HAS_ERASURES:
+            shown |= fifth.fill_transaction(one)
+            fifth.fill_redrive(one)
+        if has_fourth:
+            shown |= fourth.fill(cluster, add_commands, RELEASE)
+        if HAS_ERASURES:
+            shown |= stack.enter_context(fifth.fill_leases(one))
+        if ends_with_snapshot:
             add_commands(one, 100)
         wait_for_backup(one)
+        if HAS_ERASURES and "killed" in name:
+            stack.enter_context(fifth.fill_spool(cluster))
         yield shown
 
 
@@ -87,7 +103,7 @@ def make(name: str) -> None:
                         ignore=shutil.ignore_patterns("socket"))
         shutil.rmtree(path)
     with open(name + "/shown.json", "w", encoding="utf-8") as f:
-        json.dump(shown, f)
+        json.dump(shown | {"boot": golden.recorded_boot(name + "/data1")}, f)
 
 
 # After a failure, the directory stays with its logs.
@@ -99,13 +115,16 @@ os.chdir(top + "/case")
 os.environ |= {"CASE_DIR": os.getcwd(), "TOPICFS": BINARY, "LIB": TESTS + "/lib",
                "SOURCE": os.path.dirname(TESTS)}
 sys.dont_write_bytecode = True
-sys.path += [TESTS + "/lib", TESTS + "/golden"]
-t, golden, oldest, second, third, fourth = map(importlib.import_module, (
+site.addsitedir(TESTS + "/lib")
+sys.path.append(TESTS + "/golden")
+t, golden, oldest, second, third, fourth, fifth = map(importlib.import_module, (
     "t", "lib.releases", "lib.release_29e0ce5", "lib.release_fc7f0ee8", "lib.release_fd1a0434",
-    "lib.release_47e0a9ce"))
+    "lib.release_47e0a9ce", "lib.release_4d202322"))
 golden.isolate()
 if HAS_TRASH:
     third.keep_trash()
+if HAS_ERASURES:
+    golden.OPTIONS += fifth.SMALL_SPOOL
 for each in NAMES:
     make(each)
 t.run(HERE + "/pack", OUT, *(name for name in NAMES for _ in range(2)), cwd=".", limit_s=300)

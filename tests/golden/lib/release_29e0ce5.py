@@ -119,8 +119,8 @@ def check_later_features(node: Node) -> None:
     assert_eq(b"".join(LINES), node.read("topics/t/0"))
     write_schema(node, "later", "  " + MONEY)
     assert b"id=1 subject=later " in node.read("cluster/schemas")
-    wait_until(lambda: node.append("cluster/control", b"features\n") or
-               b" gateways=new" in node.read("cluster/controller"), 60, "the features are enabled")
+    # A Kafka gateway of 0.5.0 needs this word to offer transaction.version 2.
+    assert b" gateways=new" in node.read("cluster/controller")
 
 
 def check(shown: dict) -> list[str]:

@@ -36,9 +36,13 @@ def snapshots(data: str) -> list[str]:
     return glob.glob(data + "/__cluster_metadata-0/*.checkpoint")
 
 
+def old_index_files(data: str) -> list[str]:
+    return glob.glob(data + "/*/*.keys") + glob.glob(data + "/*/*.keyruns")
+
+
 # ---- Writing ----
 
-def fill_records(cluster: Cluster) -> None:
+def fill_records(cluster: Cluster, release: str) -> None:
     node = cluster[1]
     for words in b"bare", b"pieces", b"keyed key.index=true segment.bytes=4096", \
             b"run key.index=true":
@@ -50,9 +54,10 @@ def fill_records(cluster: Cluster) -> None:
         node.append("topics/keyed/0.json", b'{"key":"%d","value":"%d"}\n' % (i % KEYS, i))
     for cnt in RUN_CNT - 1, 1:
         node.append("topics/run/0.json", b'{"key":"k","value":""}\n' * cnt)
+    pattern = "/run-0/*.keyruns" if release == "47e0a9ce" else "/run-0/*.keyindex"
     for each in cluster:
         each.read("topics/run/keys/k/value")
-        wait_until(lambda n=each: glob.glob(n.data + "/run-0/*.keyruns"), 10, "a run")
+        wait_until(lambda n=each: glob.glob(n.data + pattern), 10, "a run")
     with opened(node.path("topics/pieces/producers/p"), os.O_WRONLY | os.O_CREAT) as fd:
         for piece in PIECES:
             os.write(fd, piece)
@@ -81,9 +86,9 @@ def fill_metadata(cluster: Cluster, place: str) -> None:
     node.append("cluster/control", f"delete-records {cut} 0 25\n".encode())
 
 
-def fill(cluster: Cluster, add_commands: Callable[[Node, int], None]) -> dict:
+def fill(cluster: Cluster, add_commands: Callable[[Node, int], None], release: str) -> dict:
     node = cluster[1]
-    fill_records(cluster)
+    fill_records(cluster, release)
     fill_metadata(cluster, "snapshot")
     if 3 in cluster.nodes:
         cluster[3].start()
@@ -143,6 +148,8 @@ def check(cluster: Cluster, shown: dict) -> None:
         assert_eq([b"%d" % i for i in range(3, KEYED_CNT, KEYS)],
                   each.read("topics/keyed/keys/3/all").split())
         assert_eq(RUN_CNT, len(each.read("topics/run/keys/k/all")))
+        assert_eq([str(key) for key in range(KEYS)], os.listdir(each.path("topics/keyed/keys")))
+        wait_until(lambda n=each: not old_index_files(n.data), 10, "the old index is deleted")
         assert b"topicfs_key_index_discards_total 0\n" in each.read("metrics")
     with Kafka(mount=node.mnt) as gateway:
         assert_eq(2 * COUNT, len(consumed(GroupClient(gateway.port), "bare", 0)))

@@ -3,11 +3,11 @@ release, and the check_*() functions read them with this version. make_release.p
 directories."""
 import contextlib
 import ctypes
-import errno
 import json
 import os
 import shutil
 import tarfile
+import uuid
 from collections.abc import Callable, Iterator
 
 from clients import LOST, Kafka, batch_of
@@ -68,19 +68,29 @@ def set_boot(boot: str) -> None:
         print(boot, file=f)
 
 
+def recorded_boot(data: str) -> str:
+    """From 0.4.0 on, a broker records the boot ID combined with an ID of the file system, which
+    differs between kernels. With this boot ID, any machine starts as if it had not rebooted."""
+    with open(data + "/checkpoint", "rb") as f:
+        both = f.read()
+    slots = both[:len(both) // 2], both[len(both) // 2:]
+    newest = max(slots, key=lambda slot: int.from_bytes(slot[16:24], "little"))
+    return str(uuid.UUID(bytes=newest[32:48]))
+
+
 class Single(Cluster):
     """One broker without a network."""
 
-    def __init__(self) -> None:
+    def __init__(self, options: tuple[str, ...]) -> None:
         super().__init__(nodes=(1,), listed=(1,))
-        self[1].argv[self[1].argv.index("--node"):] = OPTIONS
+        self[1].argv[self[1].argv.index("--node"):] = options
 
     def converge(self, *topic_names: str) -> None:
         pass
 
 
 def brokers(cnt: int) -> Cluster:
-    return Single() if cnt == 1 else Cluster(*OPTIONS)
+    return Single(OPTIONS) if cnt == 1 else Cluster(*OPTIONS)
 
 
 def connect(gateway: Kafka) -> Connection:
@@ -250,15 +260,8 @@ def check_uploads(node: Node) -> None:
 
 def check_new_formats(node: Node) -> None:
     """The upgrade completes although the old brokers never met a new one."""
-    def is_accepted() -> bool:
-        try:
-            node.append("topics/t/config", b"sync=true\n")
-        except OSError as e:
-            assert_eq(errno.EOPNOTSUPP, e.errno)
-            return False
-        return True
-
-    wait_until(is_accepted, 30, "the newest format is accepted")
+    wait_until(lambda: b"unfinalized" not in node.read("cluster/controller"), 30, "finalizing")
+    node.append("topics/t/config", b"sync=true\n")
 
 
 def verify(*targets: str) -> None:
@@ -280,7 +283,9 @@ def wait_until_online(cluster: Cluster) -> None:
 
 
 def check_directories(release: str, name: str, boot: str,
-                      check_more: Callable[[Cluster, dict], None] = check_old_defaults) -> None:
+                      check_more: Callable[[Cluster, dict], None] = check_old_defaults,
+                      check_last: Callable[[Cluster, dict], None] | None = None) -> None:
+    """check_more runs before the common checks, and check_last after them."""
     print(name, boot, flush=True)
     cnt = 3 if "cluster" in name else 1
     shown, cluster = unpack(release, name), brokers(cnt)
@@ -302,5 +307,7 @@ def check_directories(release: str, name: str, boot: str,
         check_queue(cluster[1])
         check_uploads(cluster[1])
         check_new_formats(cluster[1])
+        if check_last:
+            check_last(cluster, shown)
         assert not any(b"belongs to no partition" in node.read("errors") for node in cluster)
     verify(*targets)
