@@ -62,6 +62,10 @@ static enum acl_verdict host_decide(const struct host *host, const struct identi
 	if (is_outside_scope(host, who, on))
 		return ACL_DENIED_BY_CERTIFICATE;
 	verdict = acls_decide(host_access(host), who, &effective, op, want);
+	/* The creator becomes the owner, and could read what the others write. */
+	if (is_confined && op == ACL_CREATE && verdict == ACL_ALLOWED_BY_MODE &&
+	    acls_reserve_for_others(host_access(host), who, on))
+		return ACL_DENIED_BY_MODE;
 	if (!is_confined || verdict != ACL_DENIED_BY_MODE ||
 	    (op != ACL_DESCRIBE && op != ACL_DESCRIBE_CONFIGS))
 		return verdict;
@@ -88,13 +92,15 @@ bool host_shows_offsets(const struct host *host, const struct identity *who,
 enum acl_verdict host_decide_caller(const struct host *host, const struct be_caller *c,
 				    const struct acl_object *on, enum acl_op op, unsigned want)
 {
-	bool uses_other_bits = on->type && c->uid != on->uid && on->mode & 07 && want;
+	const bool is_login_relevant =
+		on->type && (op == ACL_CREATE || (c->uid != on->uid && on->mode & 07 && want));
 	uint32_t unknown[] = { IDENTITY_GROUPS_UNKNOWN, IDENTITY_LOGIN };
 	struct identity who = { .uid = c->uid,
 				.gid = c->gid,
 				.groups = unknown,
-				.group_cnt =
-					uses_other_bits && host_confines_caller(host, c) ? 2 : 1 };
+				.group_cnt = is_login_relevant && host_confines_caller(host, c)
+						     ? 2
+						     : 1 };
 	/* Reading the groups from /proc is slow, and most requests are allowed with any groups. */
 	enum acl_verdict verdict = host_decide(host, &who, on, op, want);
 
@@ -130,6 +136,9 @@ void host_explain(const struct host *host, uint32_t uid, const struct acl_object
 	if (verdict == ACL_DENIED_BY_CERTIFICATE)
 		snprintf(reason, sizeof(reason),
 			 "the mount's certificate does not list the uid or its gid");
+	else if (verdict == ACL_DENIED_BY_MODE && op == ACL_CREATE && on->type != ACL_CLUSTER)
+		snprintf(reason, sizeof(reason),
+			 "an ACL reserves the name for other users, so a login needs its own ACL");
 	else if (verdict == ACL_DENIED_BY_MODE && on->type == ACL_CLUSTER && op != ACL_ALL)
 		snprintf(reason, sizeof(reason),
 			 "only root and the broker's user have it without the ACL `allow User:%s "

@@ -8,8 +8,10 @@
 
 #include "lib/base/array.h"
 #include "lib/base/sort.h"
+#include "raft/metadata/access/acls.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* The most partitions in a DescribeTopicPartitions response; the same as Kafka's default. */
@@ -296,11 +298,19 @@ static void in_topic(struct call *q, struct topic_key *ret)
 	in_tags(q);
 }
 
+/* As in Kafka, a login creates a topic by looking it up only if a rule allows that. */
+static bool lacks_create_rule(const struct request *r, const char *name)
+{
+	return host_confines(r->host, &r->who) &&
+	       acls_decide(host_access(r->host), &r->who, ACL_NEW(ACL_TOPIC, name), ACL_CREATE,
+			   0) == ACL_ALLOWED_BY_MODE;
+}
+
 static bool may_create(const struct request *r, struct word text)
 {
 	char name[TOPIC_TEXT_LEN];
 
-	return topic_name_of(text, name) &&
+	return topic_name_of(text, name) && !lacks_create_rule(r, name) &&
 	       host_allows(r->host, &r->who, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0);
 }
 
@@ -347,10 +357,18 @@ static void create_topics(struct request *r, struct call topics)
 		struct be_why why;
 
 		in_topic(&topics, &key);
-		if (topic_name_of(key.name, name) && !host_topic_find(r->host, name) &&
-		    request_permits(r, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0))
+		if (!topic_name_of(key.name, name) || host_topic_find(r->host, name))
+			continue;
+		if (lacks_create_rule(r, name)) {
+			snprintf(why.text, sizeof(why.text),
+				 "the topic %s does not exist, and a login needs a `create` ACL to "
+				 "create it automatically",
+				 name);
+			r->host->ops->note(r->host, -EACCES, r->who.uid, "topics", why.text);
+		} else if (request_permits(r, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0)) {
 			request_count(r, r->host->ops->topic_create(r->host, name, &caller, mode,
 								    request_token(r), &why));
+		}
 	}
 }
 

@@ -2,6 +2,7 @@
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
 #include "raft/metadata/access/copies.h"
+#include "raft/metadata/access/users.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -109,6 +110,34 @@ static int restrict_existing(struct host *host, struct coord_group *g, const str
 	return r;
 }
 
+/* Checks an owner, who makes no request. An owner that can log in counts as a login. */
+static int check_owner(const struct host *host, uint32_t uid, uint32_t gid,
+		       const struct acl_object *on, enum acl_op op, unsigned want,
+		       struct be_why *why)
+{
+	uint32_t login = IDENTITY_LOGIN;
+	const struct identity who = { uid, gid, &login,
+				      access_user_find_uid(host_access(host), uid) != NULL };
+
+	return host_check(host, &who, on, op, want, why);
+}
+
+/* Anyone can create a topic with the default name, and its owner can read it whatever its mode. */
+static int check_foreign(const struct host *host, const struct metadata_group *g,
+			 const struct be_topic *from, const struct be_topic *to, struct be_why *why)
+{
+	if (to->uid == g->uid || g->own.set[GROUP_DLQ] ||
+	    to->uid == host_cluster_object(host).uid ||
+	    !check_owner(host, to->uid, to->gid, ACL_OBJECT(ACL_TOPIC, from), ACL_READ,
+			 MAY_READ | MAY_SEARCH, why))
+		return 0;
+	return why_fail(
+		why, -EACCES,
+		"topic %.120s belongs to uid %u, who may not read %.120s: change its owner, "
+		"or name a topic in the group's dlq",
+		to->name, to->uid, from->name);
+}
+
 int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_topic *from,
 		 struct be_topic **ret, struct be_why *why)
 {
@@ -127,8 +156,8 @@ int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_t
 	*ret = host_topic_find(c->host, name);
 	/* The broker writes in the owner's name, or whoever makes a group could write anywhere. */
 	r = *ret ? coord_check_caller(c, &owner, *ret, ACL_WRITE, &denial)
-		 : host_check_caller(c->host, &owner, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0,
-				     &denial);
+		 : check_owner(c->host, owner.uid, owner.gid, ACL_NEW(ACL_TOPIC, name), ACL_CREATE,
+			       0, &denial);
 	/* The owner has chosen where the copy goes. */
 	if (!r)
 		r = host_check_caller(c->host, &owner, ACL_OBJECT(ACL_TOPIC, from), ACL_READ, 0,
@@ -137,7 +166,8 @@ int letter_topic(struct coordinator *c, struct coord_group *g, const struct be_t
 		return why_fail(why, r, "the group's owner cannot write the dead letter: %.340s",
 				denial.text);
 	if (*ret) {
-		r = restrict_existing(c->host, g, from, *ret, why);
+		r = check_foreign(c->host, mg, from, *ret, why)
+			    ?: restrict_existing(c->host, g, from, *ret, why);
 		if (!r)
 			inherit_tiering(c->host, g, from, *ret);
 		return r;

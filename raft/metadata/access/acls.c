@@ -733,6 +733,28 @@ enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 	return MIN(then, now);
 }
 
+bool acls_reserve_for_others(const struct access *a, const struct identity *who,
+			     const struct acl_object *on)
+{
+	const uint32_t reserving = 1U << ACL_CREATE | 1U << ACL_WRITE | 1U << ACL_ALL |
+				   (uint32_t)(on->type == ACL_GROUP) << ACL_READ;
+	const uint32_t describing = 1U << ACL_DESCRIBE | 1U << ACL_DESCRIBE_CONFIGS;
+	struct subject s = { .who = who, .user = access_user_find_uid(a, who->uid) };
+	struct matches m;
+
+	if (resource_bits(a, &s, on->type, on->name) & ~DENY_BITS & ~describing)
+		return false;
+	find_matches(a, on->type, on->name, &m);
+	for (const struct match *at = m.v; at < m.v + m.cnt; at++) {
+		const struct pattern *p = at->pattern;
+
+		for (uint32_t i = 0; i < p->cnt && strcmp(p->key + 1, "L*") != 0; i++)
+			if (p->grants[i].bits & at->mask & reserving)
+				return true;
+	}
+	return false;
+}
+
 static bool find_team(const struct subject *s, const struct pattern *p, uint32_t *ret)
 {
 	for (uint32_t i = 0; p && i < p->cnt && *p->grants[i].principal == *GROUP_TYPE; i++) {

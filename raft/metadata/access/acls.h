@@ -39,6 +39,10 @@ extern const struct access_table_ops acls_ops;
 enum acl_verdict acls_decide(const struct access *a, const struct identity *who,
 			     const struct acl_object *on, enum acl_op op, unsigned want);
 
+/* Whether a rule gives the name to other users, while this user has no rule to use it. */
+bool acls_reserve_for_others(const struct access *a, const struct identity *who,
+			     const struct acl_object *on);
+
 /* The user's group that has `all` on the longest prefix of the name, or else the primary group. */
 uint32_t acls_team(const struct access *a, const struct identity *who, enum acl_resource type,
 		   const char *name);

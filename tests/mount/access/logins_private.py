@@ -94,6 +94,7 @@ def check_kafka(port: int) -> None:
         assert NAMED not in bob.ask(*request), request
         assert NAMED in monitor.ask(*request), request
     bob.ask(19, 2, array(short(b"created") + pack("ihii", 1, -1, 0, 0)) + pack("ib", 9000, 0))
+    append("../cluster/acls", b"allow User:bob create topic automatic\n")
     bob.ask(3, 1, array(short(b"automatic")))
     bob.new_producer_id(b"id")
     for name, error in (b"secret", TOPIC_DENIED), (b"team", 0):
