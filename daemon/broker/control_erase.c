@@ -1,7 +1,8 @@
 /*
  * `erase TOPIC KEY` in cluster/control. It appends a tombstone, waits until that is durable, and
  * then commits the erasure of the key's earlier records. The tombstone comes first because its
- * offset says which records those are. No message or log line has the key.
+ * offset says which records those are. A mirror uses the tombstone of its source. No
+ * message or log line has the key.
  */
 #include "daemon/broker/control.h"
 
@@ -9,6 +10,7 @@
 #include "lib/base/log.h"
 #include "lib/base/word_parse.h"
 #include "lib/record/key_path.h"
+#include "replication/part_keys.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -102,8 +104,27 @@ static void on_stored(struct completion *stored, int err, const struct be_why *r
 	free(e);
 }
 
-static int append_tombstone(struct pending_erase *e, const uint8_t *key, size_t len,
-			    struct be_why *why)
+/* An earlier tombstone would leave the later values, so it must be the key's newest record. */
+static int find_tombstone(struct pending_erase *e, struct record_key key, struct be_why *why)
+{
+	const struct batch *last;
+	int r = part_open(e->part, why);
+
+	if (r)
+		return r;
+	r = part_key_last(e->part, key, &last);
+	if (r == -ENODATA || (!r && last->recs->value_len != RECORD_NULL))
+		return why_fail(why, -EBUSY,
+				"the key's newest record in this mirror is no tombstone: erase or "
+				"delete the key in the source, and repeat this once it is copied");
+	if (r)
+		return r == -EAGAIN ? r : why_fail(why, r, "%s", part_error(e->part, r));
+	e->tombstone.offset = last->recs->offset;
+	return 0;
+}
+
+static int get_tombstone(struct pending_erase *e, const uint8_t *key, size_t len,
+			 struct be_why *why)
 {
 	const struct record rec = { .key = key,
 				    .key_len = (uint32_t)len,
@@ -115,12 +136,17 @@ static int append_tombstone(struct pending_erase *e, const uint8_t *key, size_t 
 
 	if (!r && p->topic->has_stray_key)
 		return why_fail(why, -EOPNOTSUPP, "%s", part_error(p, -EOPNOTSUPP));
-	r = r ?: part_check_writer(p, why) ?: p->far ? 0 : part_open(p, why);
+	r = r ?: disk_random(e->b->host.disk, &e->key.seed, sizeof(e->key.seed));
+	if (r)
+		return r;
+	erased_key_identify(&e->key, key, len);
+	if (p->is_mirror)
+		return find_tombstone(e, (struct record_key){ key, rec.key_len }, why);
+	r = p->far ? 0 : part_open(p, why);
 	if (!r && part_delays_appends(p->topic, p))
 		return -EAGAIN;
-	r = r ?: disk_random(e->b->host.disk, &e->key.seed, sizeof(e->key.seed));
-	erased_key_identify(&e->key, key, len);
-	return r ?: part_append(p, PART_RECORDS(&rec, 1), NULL, NULL, &e->tombstone, why);
+	return r ?: part_append(p, PART_RECORDS(&rec, 1), NULL, NULL, &e->tombstone, why)
+			    ?: part_wait(p, PART_STABLE, &e->stored);
 }
 
 static int erase(struct broker *b, uint32_t uid, struct be_partition *p, const uint8_t *key,
@@ -134,7 +160,7 @@ static int erase(struct broker *b, uint32_t uid, struct be_partition *p, const u
 	*e = (struct pending_erase){
 		.b = b, .part = p, .uid = uid, .stored.done = on_stored, .token = token
 	};
-	r = append_tombstone(e, key, len, why) ?: part_wait(p, PART_STABLE, &e->stored);
+	r = get_tombstone(e, key, len, why);
 	if (r == -EINPROGRESS) {
 		p->topic->refs++;
 		list_put(&b->trims, &e->link);

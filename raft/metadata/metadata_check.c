@@ -38,6 +38,19 @@ int metadata_check_group_name(const char *name, char ret_sentence[SENTENCE_MAX])
 	return err;
 }
 
+/* No erasure waits for a removed broker, and the metadata forgets a key once it is erased. */
+static bool may_have_erased_records(const struct metadata *md, const struct metadata_broker *b)
+{
+	const struct metadata_topic *t;
+
+	if (b->duty != DUTY_AWAITED || metadata_version(md) < SINCE_EMPTY_REJOIN)
+		return false;
+	for (uint32_t i = 0; (t = metadata_topic_at(md, i)); i++)
+		if (t->erasures)
+			return true;
+	return false;
+}
+
 static int check_broker(const struct metadata *md, const struct metadata_cmd *cmd,
 			char ret_sentence[SENTENCE_MAX])
 {
@@ -65,6 +78,12 @@ static int check_broker(const struct metadata *md, const struct metadata_cmd *cm
 			return sentence_refuse(ret_sentence,
 					       "this data directory belongs to node %u, not %u",
 					       b->node, cmd->node);
+		if (may_have_erased_records(md, b))
+			return sentence_refuse(
+				ret_sentence,
+				"broker %u was removed, so its data directory may have "
+				"erased records: start it with an empty one",
+				b->node);
 		if (cmd->incarnation >= b->incarnation)
 			continue;
 		return sentence_fail(ret_sentence, -ESTALE, "node %u has restarted in the meantime",

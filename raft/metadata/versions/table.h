@@ -35,7 +35,8 @@
 	X(SOLE_MEMBER_ASKS, 12) /* Only a leader shrinks the ISR to one member */ \
 	X(EARLY_KEY_INDEX, 12) /* Applying key.index=true to several partitions fails */ \
 	X(COMMON_DEFAULTS, 12) /* No default depends on the release that created the cluster */ \
-	X(PRIVATE_LOGINS, 12)
+	X(PRIVATE_LOGINS, 12) \
+	X(EMPTY_REJOIN, 13) /* "A removed broker cannot bring back erased records" */
 
 /* enum wire_kind */
 #define MESSAGE_VERSIONS(X) \

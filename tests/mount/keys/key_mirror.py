@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # A mirror takes key.index from its source or its link. It stops if the source has a key in another
-# partition or gains partitions, and continues without the index.
+# partition or gains partitions, and continues without the index. It erases a key once it has the
+# tombstone of its source.
 from health import await_problem
 from sites import *
 
@@ -23,6 +24,19 @@ with Site("a") as a, Site("b", 3) as b:
     assert_eq(["anna"], os.listdir(b.any.path("topics/indexed/keys")))
     assert_errno("EROFS", os.unlink, b.any.path("topics/indexed/keys/anna/value"))
     assert_errno("EROFS", open, b.any.path("topics/indexed/keys/new/value"), "wb")
+
+    a.any.append("topics/indexed/keys/anna/all", b"SECRET\n")
+    link.wait_copied(a, "indexed")
+    assert_errno("EBUSY", b.any.append, "cluster/control", b"erase indexed anna\n")
+    a.any.append("cluster/control", b"erase indexed anna\n")
+    link.wait_ends("indexed", a.ends("indexed"))
+    b.any.append("cluster/control", b"erase indexed anna\n")
+    assert_eq((b"\n", a.ends("indexed")), (b.any.read("topics/indexed/1"), b.ends("indexed")))
+    wait_until(lambda: not any("erasing" in p for p in b.any.status("indexed")), 30)
+    run("grep", "-r", "SECRET", b.any.data, status=1, cwd="/")
+    a.any.append("topics/indexed/keys/anna/all", b"later\n")
+    link.wait_copied(a, "indexed")
+
     a.any.append("topics/late/config", b"key.index=true\n")
     produce("late", 0, "zstd")
     wait_until(lambda: os.path.exists(b.any.path("topics/late/keys/anna/value")))
