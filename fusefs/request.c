@@ -2,6 +2,7 @@
  * Runs requests, and passes their replies to their transports; see request.h.
  */
 #include "fusefs/fs.h"
+#include "fusefs/transactions/transaction_guard.h"
 
 #include <stdlib.h>
 
@@ -100,6 +101,8 @@ int fs_reply(struct fs_req *req, const struct fs_reply *reply)
 		h->interceptor->reply(h->interceptor, reply->err);
 		return 0;
 	}
+	if (reply->err && req->fs->request == req)
+		transaction_guard_fail_open(req, reply->err);
 	req->is_answered = true;
 	r = req->transport->reply(req, reply);
 	free_if_done(req);

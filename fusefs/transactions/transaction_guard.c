@@ -36,7 +36,7 @@ bool transaction_guard_refuses(struct fs_req *req, const struct handle *h, struc
 		return false;
 	if (h->rejected) {
 		fs_refuse_handle(req, -ECANCELED, h,
-				 "the transaction cannot commit, because one of its writes failed "
+				 "the transaction cannot commit, because an open or a write failed "
 				 "with %s: write abort, and begin again without the rejected write",
 				 log_errno_name(h->rejected));
 		return true;
