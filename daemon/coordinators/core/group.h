@@ -460,6 +460,13 @@ MUST_CHECK int group_check_commit(const struct group *g, const struct group_who 
 				  const uint8_t topic_id[16], uint32_t partition, int64_t offset,
 				  char *ret_sentence);
 /*
+ * Whether a commit without a generation may be meant for a deleted topic of the same name, and must
+ * fail. While a member of that topic remains, this holds for each partition's first commit that
+ * raises its offset, and for any commit past the records that its stream has received.
+ */
+bool group_doubt_commit(struct group *g, const uint8_t topic_id[16], uint32_t partition,
+			int64_t offset);
+/*
  * Whether who may seek: 0; -EBUSY where the group has members and who is not the member that holds
  * the partition.
  */

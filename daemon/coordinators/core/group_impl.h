@@ -31,6 +31,7 @@ struct group_part {
 	uint32_t partition;
 	uint32_t holder, target; /* slots or GROUP_NONE */
 	bool is_leaving;
+	bool is_deletion_reported; /* see group_doubt_commit() */
 	int64_t given, dealt;
 	struct group_read read;
 	uint64_t stamp;
@@ -47,6 +48,7 @@ struct group_topic {
 	uint32_t want_cnt;	  /* subscriptions that have it among `known` */
 	bool is_told;		  /* what the metadata said of it is the newest */
 	bool is_excess;		  /* it lacks partitions, because the group has too many */
+	bool is_replaced;	  /* some member may have `knows_deleted` because of it */
 	uint32_t idx;		  /* among those of an assignment or a record */
 	char name[];
 };
@@ -77,7 +79,8 @@ struct group_member {
 	const char *why;
 	bool is_gone; /* nobody: only its event is kept */
 	bool is_stream, is_managed;
-	bool is_changed; /* what it holds is not what it was last told */
+	bool knows_deleted; /* it may have received records of a topic that was deleted since */
+	bool is_changed;    /* what it holds is not what it was last told */
 	uint32_t slot, uid;
 	uint32_t idx; /* scratch: among the members of an assignment */
 	int strategy; /* or -1 */

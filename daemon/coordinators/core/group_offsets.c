@@ -380,3 +380,32 @@ bool group_deliver(const struct group *g, const uint8_t topic_id[16], uint32_t p
 	add_delivery(ret, off);
 	return true;
 }
+
+static bool any_knows_deleted(const struct group *g)
+{
+	LIST_FOREACH(pos, &g->members)
+		if (LIST_ENTRY(pos, struct group_member, node)->knows_deleted)
+			return true;
+	return false;
+}
+
+bool group_doubt_commit(struct group *g, const uint8_t topic_id[16], uint32_t partition,
+			int64_t offset)
+{
+	struct group_topic *t = group_topic_by_id(g, topic_id);
+	const struct group_offset *o = group_offset_find(g, topic_id, partition);
+	const struct group_member *holder;
+	struct group_part *p;
+
+	if (!t || !t->is_replaced || partition >= t->part_cnt)
+		return false;
+	t->is_replaced = any_knows_deleted(g);
+	if (!t->is_replaced || offset <= (o ? MAX(o->offset, (int64_t)0) : 0))
+		return false;
+	p = &t->parts[partition];
+	holder = group_slot(g, p->holder);
+	if (p->is_deletion_reported)
+		return holder && holder->is_stream && holder->knows_deleted && offset > p->given;
+	p->is_deletion_reported = true;
+	return true;
+}

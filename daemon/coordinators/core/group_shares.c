@@ -117,11 +117,18 @@ int group_topic_new(struct group *g, const char *name, struct group_topic **ret)
 	return 0;
 }
 
+/* Only a deletion removes partitions. Kafka's members are checked by their topic IDs. */
 static void cut_parts(struct group *g, struct group_topic *t, uint32_t part_cnt)
 {
-	for (uint32_t i = part_cnt; i < t->part_cnt; i++)
-		if (t->parts[i].holder != GROUP_NONE)
-			group_part_release(g, &t->parts[i]);
+	for (struct group_part *p = t->parts + part_cnt; p < t->parts + t->part_cnt; p++) {
+		struct group_member *m = p->holder == GROUP_NONE ? NULL : g->slots[p->holder];
+
+		if (!m)
+			continue;
+		if (!m->is_managed && (!m->is_stream || p->given >= 0))
+			t->is_replaced = m->knows_deleted = true;
+		group_part_release(g, p);
+	}
 	g->part_cnt -= t->part_cnt - part_cnt;
 	t->part_cnt = part_cnt;
 	if (part_cnt)

@@ -196,6 +196,7 @@ int pending_put_line(struct coordinator *c, struct coord_group *g, const struct 
 			explain_hidden(caller->tgid, ": send member= and generation=", why);
 		return r;
 	}
+	p->lacks_generation |= !l->has_words;
 	r = coord_check_loss(c, g, part, l->offset, why);
 	if (!r)
 		r = pending_put(c, g, p, part, l->offset, l);
@@ -230,10 +231,31 @@ int pending_check(struct coordinator *c, const struct coord_group *g, const stru
 	return p->waits ? -EAGAIN : coord_check_growth(c, g, more, why);
 }
 
+static int check_successor(struct coord_group *g, const struct be_partition *p, int64_t offset,
+			   struct be_why *why)
+{
+	if (!group_doubt_commit(g->core, p->topic->id, p->number, offset))
+		return 0;
+	return why_fail(why, -ESTALE,
+			"%.128s was deleted and created again after a member received its records: "
+			"process the records of the new topic, and commit again",
+			p->topic->name);
+}
+
+/* Checks every partition, so that one error is enough for all of them. */
+static int check_successors(struct coord_group *g, const struct pending *p, struct be_why *why)
+{
+	int r = 0;
+
+	for (uint32_t i = 0; p->lacks_generation && i < p->cnt; i++)
+		r = check_successor(g, p->parts[i], p->offsets[i].offset, why) ?: r;
+	return r;
+}
+
 int pending_store(struct coordinator *c, struct coord_group *g, struct pending *p,
 		  struct be_why *why)
 {
-	int r = pending_check(c, g, p, why);
+	int r = pending_check(c, g, p, why) ?: check_successors(g, p, why);
 
 	if (r)
 		return r;
@@ -507,7 +529,7 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
 			       sentence);
 	if (r)
 		snprintf(why->text, sizeof(why->text), "%s", sentence);
-	return r;
+	return r ?: check_successor(g, *ret, l->offset + 1, why);
 }
 
 /*

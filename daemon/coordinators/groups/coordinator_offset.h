@@ -14,7 +14,8 @@ struct pending {
 	uint32_t seek_cnt; /* positions that were asked for, also of the same partition */
 	const struct be_caller *caller; /* these two are for access_offsets() */
 	const struct be_topic *checked;
-	bool waits; /* for logs that are being recovered: nothing is stored */
+	bool lacks_generation; /* in some line; see group_doubt_commit() */
+	bool waits;	       /* for logs that are being recovered: nothing is stored */
 };
 
 void pending_fini(struct pending *p);
