@@ -1,6 +1,7 @@
 /* InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn and EndTxn. */
 #include "daemon/kafka/transact.h"
 
+#include "daemon/kafka/connection.h"
 #include "daemon/kafka/transact_job.h"
 
 #include <errno.h>
@@ -146,7 +147,7 @@ void transact_add_offsets(struct request *r)
 
 struct end_job {
 	struct transact_job job;
-	bool commits;
+	bool commits, may_repeat;
 };
 
 static int run_end(struct request *r, struct transact_job *job)
@@ -180,6 +181,31 @@ static void respond_end(struct request *r, struct transact_job *job)
 	out_tags(&r->q);
 }
 
+/*
+ * Nothing shows how old the first EndTxn on a connection is, or the first since a transaction has
+ * ended on it. KafkaJS, which sends version 1 at most, would not repeat it. So this broker does,
+ * unless the client has left.
+ */
+static void repeat_first_end(struct request *r)
+{
+	struct end_job *end = r->state;
+	struct call response = { 0 };
+	int error;
+
+	if (!r->connection || buf_err(&r->response))
+		return;
+	cur_init(&response.in, r->response.data + r->header_len, r->response.len - r->header_len);
+	in_i32(&response); /* throttle time */
+	error = in_i16(&response);
+	if (!error)
+		r->connection->seen = (struct txn_moment){ 0 };
+	if (error != ERROR_CONCURRENT_TRANSACTIONS || !end->may_repeat)
+		return;
+	end->may_repeat = false;
+	request_rewind(r);
+	request_then(r, transact_start);
+}
+
 void transact_end(struct request *r)
 {
 	static const struct transact_ops ops = { .run = run_end, .respond = respond_end };
@@ -190,5 +216,7 @@ void transact_end(struct request *r)
 	transact_in_id(r, &end->job);
 	transact_in_producer(r, &end->job);
 	end->commits = in_i8(&r->q);
+	end->job.amend = r->q.version <= 1 ? repeat_first_end : NULL;
+	end->may_repeat = !transact_has_seen(r, &end->job);
 	transact_start(r);
 }

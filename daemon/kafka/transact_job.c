@@ -296,6 +296,13 @@ static void route(struct request *r)
 	}
 }
 
+bool transact_has_seen(const struct request *r, const struct transact_job *job)
+{
+	const uint32_t shard = transactions_shard_of(r->host, job->client.name);
+
+	return forward_seen(r, forward_tag(r->host, shard)).offset;
+}
+
 void transact_start(struct request *r)
 {
 	const struct forward_origin *origin = forward_origin(r);

@@ -56,6 +56,8 @@ void *transact_job_new(struct request *r, size_t size, const struct transact_ops
 /* Reads the transactional ID, and the producer's ID and epoch. */
 void transact_in_id(struct request *r, struct transact_job *job);
 void transact_in_producer(struct request *r, struct transact_job *job);
+/* Whether the ID's coordinator has responded on this connection; see forward_seen(). */
+bool transact_has_seen(const struct request *r, const struct transact_job *job);
 /* Call once the whole request is decoded. */
 void transact_start(struct request *r);
 /* For `run` of a read-only request: moves the response's body to job->saved, until it is confirmed.

@@ -452,6 +452,7 @@ int transactions_begin(struct transactions *all, const struct txn_client *c)
 {
 	struct txn_status s;
 	struct txn_stage *st;
+	struct txn_moment now;
 	struct txn_id *id;
 	bool is_first;
 	int r = find_client(all, c, &id);
@@ -484,6 +485,7 @@ int transactions_begin(struct transactions *all, const struct txn_client *c)
 	id->producer->stage = st;
 	/* The epoch already fences the requests of the transactions before its first one. */
 	id->producer->begun_end = is_first ? 0 : id->producer->changed_end;
+	id->producer->begun_epoch = transactions_now(all, &now) ? 0 : now.epoch;
 	return 0;
 }
 
@@ -517,11 +519,8 @@ bool transactions_doubt_end(struct transactions *all, const struct txn_client *c
 {
 	struct txn_id *id = txn_find(all, c->name);
 	const struct txn_producer *p = id ? id->producer : NULL;
-	struct txn_moment now;
 
-	if (!p || !p->begun_end || transactions_now(all, &now))
-		return false;
-	return (seen->epoch != now.epoch || seen->offset < p->begun_end) &&
+	return p && p->begun_end && (seen->epoch < p->begun_epoch || seen->offset < p->begun_end) &&
 	       !find_client(all, c, &id);
 }
 

@@ -123,6 +123,7 @@ struct txn_producer {
 	struct txn_stage *stage;      /* set exactly in PHASE_OPEN */
 	int64_t changed_end; /* the end of the home log after its last change, except batches */
 	int64_t begun_end;   /* for transactions_doubt_end(); 0: no request is doubted */
+	int32_t begun_epoch; /* of the home log then; 0 if an earlier coordinator has begun it */
 	int64_t status_end;  /* the end of the home log after the record with `s` */
 	bool may_hide_begin; /* the home log is corrupt after that record */
 	bool has_offsets;    /* see transactions_note_offsets(); not stored */

@@ -147,6 +147,8 @@ class Transactional:
     """A transactional producer. Each method returns the error code; `via` may be replaced. The
     requests have old versions, which lack PRODUCER_FENCED and TRANSACTION_ABORTABLE."""
 
+    end_version = 0  # up to 2
+
     def __init__(self, via: Connection, name: bytes, timeout_ms: int = 60000) -> None:
         self.via, self.name, self.timeout_ms = via, name, timeout_ms
         self.id = self.epoch = self.offset = -1
@@ -188,7 +190,7 @@ class Transactional:
         return error_at(self.via.ask(28, 0, who + array(short(topic) + array(entry))), -2)
 
     def send_end(self, commits: bool) -> None:
-        self.via.send(26, 0, self.who() + bytes([commits]))
+        self.via.send(26, self.end_version, self.who() + bytes([commits]))
 
     def ended(self) -> int:
         return error_at(self.via.receive(), 4)

@@ -9,7 +9,6 @@ import signal
 
 from clients import LOST, TO_ABORT, Kafka, answer_of, short
 from kafka_wire import (
-    CONCURRENT,
     INVALID_STATE,
     TIMED_OUT,
     Connection,
@@ -45,7 +44,7 @@ def end_is_final(via: Connection) -> None:
     with Kafka() as other:
         assert_eq([0, 0], [p.begin(), p.produce(2, b"never")])
         p.via = Connection(other.port)
-        assert_eq([CONCURRENT, 0], [p.abort(), p.abort()])
+        assert_eq([0, 0], [p.abort(), p.abort()])
         p.via = via
         assert_eq(TO_ABORT, p.commit_v4())
     assert_eq(b"kept\n", read("t/0"))

@@ -3,7 +3,8 @@
 # An EndTxn from a connection that the producer has abandoned does not end its next transaction,
 # even if the broker has restarted or the coordinator has moved since that connection's last
 # response, or if it had none. The producer's requests have old versions, which do not identify the
-# transaction. librdkafka and kafka-python repeat an EndTxn that is rejected for that reason.
+# transaction. Before version 2, the broker accepts an EndTxn whose age it cannot know, because
+# KafkaJS never repeats one.
 import copy
 import os
 import signal
@@ -28,7 +29,8 @@ import confluent_kafka
 from kafka import KafkaProducer
 
 
-def check(mount: str, name: bytes, before_begin=lambda: None, after_begin=lambda: None) -> None:
+def check(mount: str, name: bytes, before_begin=lambda: None, after_begin=lambda: None,
+          version: int = 2) -> None:
     def contents() -> bytes:
         with open(f"{mount}/topics/t/0", "rb") as partition:
             return partition.read()
@@ -37,6 +39,7 @@ def check(mount: str, name: bytes, before_begin=lambda: None, after_begin=lambda
         return wait_until(lambda: [e for e in [request()] if e != NOT_AVAILABLE], 60)[0]
 
     before, p = contents(), Transactional(Connection(kafka.port), name)
+    p.end_version = version
     commits, aborts = copy.copy(p), copy.copy(p)
     commits.via, aborts.via = Connection(kafka.port), Connection(kafka.port)
     assert_eq((0, 0), (settled(commits.begin), settled(aborts.begin)))
@@ -48,13 +51,28 @@ def check(mount: str, name: bytes, before_begin=lambda: None, after_begin=lambda
     assert_eq(CONCURRENT, coordinators_answer(commits.commit), "a delayed commit")
     assert_eq(CONCURRENT, coordinators_answer(aborts.abort), "a delayed abort")
     for end in Transactional.commit, Transactional.abort:
-        aborts.via = Connection(kafka.port)
+        aborts.via, aborts.end_version = Connection(kafka.port), 2
         assert_eq(CONCURRENT, coordinators_answer(lambda end=end: end(aborts)), "a new connection")
     assert_eq(0, settled(lambda: p.produce(3, b"d")))
     assert_eq(before + b"a\n", contents())
     # A producer that still uses the connection repeats its request.
     assert_eq(0, settled(commits.commit))
     wait_until(lambda: contents() == before + b"a\nb\nc\nd\n")
+
+
+def check_without_retries(mount: str, name: bytes, fault) -> None:
+    """Sends each EndTxn once, as KafkaJS does. It may use an idle connection or a new one."""
+    p, idle = Transactional(Connection(kafka.port), name), Connection(kafka.port)
+    home = p.via
+    for i, via in enumerate((home, idle, idle, Connection(kafka.port))):
+        p.via = home
+        assert_eq((0, 0), (settled(p.begin), settled(lambda i=i: p.produce(2 * i, name))))
+        if not i:
+            fault()
+        assert_eq(0, settled(lambda i=i: p.produce(2 * i + 1, name)))
+        p.via = via
+        assert_eq(0, p.commit(), f"transaction {i}")
+    wait_until(lambda: run("cat", mount + "/topics/t/0", cwd="/").count(name) == 8)
 
 
 def check_coordinators() -> None:
@@ -65,7 +83,7 @@ def check_coordinators() -> None:
     # These names have different shards.
     p, other = (Transactional(Connection(kafka.port), name) for name in (b"a", b"b"))
     delayed = copy.copy(p)
-    delayed.via = other.via
+    delayed.via, delayed.end_version = other.via, 2
     transact(delayed, 0)
     transact(other, 0)
     assert_eq(0, settled(p.commit))
@@ -126,6 +144,8 @@ with Broker() as broker, Kafka(direct=False) as kafka:
     check(MNT, b"after-reload", before_begin=reload)
     check(MNT, b"during-reload", after_begin=reload)
     check(MNT, b"during-crash", after_begin=crash)
+    check(MNT, b"oldest-version", version=0)
+    check_without_retries(MNT, b"kafkajs-reload", reload)
     make_topic("clients")
     check_clients()
 with Cluster() as cluster:
@@ -135,6 +155,7 @@ with Cluster() as cluster:
         check(node.mnt, b"plain")
     node = cluster[coordinator() % 3 + 1]
     with Kafka(mount=node.mnt) as kafka:
-        check(node.mnt, b"failover", after_begin=fail_over)
+        check(node.mnt, b"failover", after_begin=fail_over, version=0)
+        check_without_retries(node.mnt, b"kafkajs-reload", cluster[coordinator()].reload)
         check(node.mnt, b"spread", before_begin=spread)
         check_coordinators()

@@ -120,8 +120,7 @@ def check_transactions():
     assert_eq(INVALID, root.transaction("").error_code)
     assert_eq([DENIED], user.producers("secret", 0))
     check_filters(x)
-    # After the reloads, the first commit could be a delayed one.
-    assert_eq([CONCURRENT, 0, 0, 0], [x.commit(), x.commit(), odd.begin(), odd.abort()])
+    assert_eq([0, 0, 0], [x.commit(), odd.begin(), odd.abort()])
     assert_eq([(ODD, "CompleteAbort"), ("x", "CompleteCommit")], root.transactions())
     assert_eq([[(x.id, 0, 0, -1)]], root.producers("t", 2))
     os.mkdir(MNT + "/transactions/private", 0o700)
