@@ -9,8 +9,9 @@
  *
  * A replica whose compaction lags could supply values whose tombstones this one has removed. The
  * request therefore says up to where that has happened, and the other replica stays silent until
- * it has compacted as far. If the other replica is the one that has removed tombstones, it says up
- * to where, and the store may have to fetch the earlier records too (store/repair.c).
+ * it has compacted as far. It refuses if its own corruption prevents that for good. If the other
+ * replica is the one that has removed tombstones, it says up to where, and the store may have to
+ * fetch the earlier records too (store/repair.c).
  *
  * A corrupt tail: a follower must read its leader epochs to compare its log with the leader's. If
  * it cannot, its high watermark never reaches the corruption. It then truncates the batches that it
@@ -405,15 +406,18 @@ void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t
 {
 	struct parts *all = p->topic->all;
 	struct buf b;
-	bool was;
+	bool was, lags;
 	int r;
 
-	if (!p->replica || !p->log || tombstones_await(all->store, p->log, purged_end))
+	if (!p->replica || !p->log)
+		return;
+	lags = tombstones_await(all->store, p->log, purged_end);
+	if (lags && !part_is_beyond_repair(p))
 		return;
 	buf_init(&b);
 	/* Blocking is acceptable, because repair requests are small and rare. */
 	was = part_may_block(all, true);
-	r = export_committed(p, offset, &b) ?: announce_purge(p, node, offset, &b);
+	r = lags ? -ENODATA : export_committed(p, offset, &b) ?: announce_purge(p, node, offset, &b);
 	part_may_block(all, was);
 	if (r == -ENODATA || r == -ESTALE || (r == -EIO && offset >= p->log->start_offset)) {
 		buf_reset(&b);

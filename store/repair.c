@@ -19,8 +19,8 @@
  * Nothing then says which of the earlier values here are deleted. The repair therefore turns into a
  * *refetch*: it rewrites each segment from the log start to the corrupt one, and takes all records
  * from replicas that have applied those tombstones. The corrupt segment comes last, so a restart
- * finds the corruption again and starts over. A segment that no other replica can supply keeps its
- * records.
+ * finds the corruption again and starts over. If no other replica can supply one of them, the
+ * corruption stays, because a repair would hide that the earlier values may be deleted ones.
  */
 #include "lib/base/log.h"
 #include "store/copy.h"
@@ -165,12 +165,7 @@ static void cancel(struct store *s, struct mending *m)
 void mending_refuse(struct store *s, struct mending *m)
 {
 	PRE(m->state == M_WAIT);
-	if (m->is_refetch) {
-		refetch_of(m)->next = m->rule.drop_from;
-		cancel(s, m);
-		return;
-	}
-	m->is_refused = m->seg->is_lost = true;
+	m->is_refused = m->p->segs[plog_seg_of_offset(m->p, m->broken_base)]->is_lost = true;
 	s->clean.due_ms = s->mono_ms;
 }
 
@@ -570,7 +565,7 @@ int mending_put(struct store *s, struct mending *m, const void *data, size_t len
 		return -ERANGE;
 	m->got_dirty |= !r.is_cleaned || !is_applied(r.cleaned_ms);
 	m->got_purged = r.cleaned_ms == CLEAN_PURGED;
-	/* A broker of wire version 11 does not say how far it has removed tombstones. */
+	/* The notice that precedes such an export may have been lost. */
 	if (m->got_purged && r.next > m->applied_end && mending_on_purged(s, m, m->rule.drop_from))
 		return -ECANCELED;
 	while (!err && m->next < m->until && (err = copy_reader_next(&r)) > 0 &&

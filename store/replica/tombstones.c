@@ -42,9 +42,9 @@ bool tombstones_await(struct store *s, struct plog *p, int64_t end)
 {
 	struct part *part = store_part_of(p);
 
-	if (!p->config.compact || p->is_damaged || end <= MAX(p->cleaned_offset, p->start_offset))
+	if (!p->config.compact || end <= MAX(p->cleaned_offset, p->start_offset))
 		return false;
-	if (end > p->watermark || s->failed)
+	if (end > p->watermark || s->failed || p->is_damaged)
 		return true;
 	/* The segments of two replicas can end at different offsets. The next call tries again. */
 	if (p->segs[p->seg_cnt - 1]->base_offset < end && !part->cleaning && part->raise == R_NONE)

@@ -312,7 +312,8 @@ static void a_refetch_survives_a_power_loss(struct program *p)
 	expect_keys(p);
 }
 
-static void a_refetch_keeps_the_only_intact_copy(struct program *p)
+/* Only broker 0 has the first segment, and nothing shows which of its values are deleted. */
+static void a_repair_waits_rather_than_bring_a_key_back(struct program *p)
 {
 	delete_key(p, ~(1U << 0));
 	corrupt(p, 0, TOMBSTONE_OFFSET, "only_header");
@@ -322,7 +323,9 @@ static void a_refetch_keeps_the_only_intact_copy(struct program *p)
 
 		simdamage_apply(p->c, i, &f, 0, simdamage_kind("empty_data"));
 	}
-	EVENTUALLY(p, count_values(p) == KEY_CNT);
+	EVENTUALLY(p, count_values(p) || script_saw(p->c, "no replica has an intact copy"));
+	/* The others get their values from the copy that was kept, and can then supply it. */
+	expect_keys(p);
 	MUST(p, script_saw(p->c, "no replica has an intact copy of offset 0"));
 }
 
@@ -339,7 +342,7 @@ static const struct script all[] = {
 	RULE(a_lost_tombstone_still_deletes_its_key, 3),
 	RULE(a_missing_tombstone_still_deletes_its_key, 3),
 	RULE(a_refetch_survives_a_power_loss, 3),
-	RULE(a_refetch_keeps_the_only_intact_copy, 3),
+	RULE(a_repair_waits_rather_than_bring_a_key_back, 3),
 	RULE(an_applied_tombstone_needs_no_refetch, 3),
 	RULE(a_running_broker_repairs_an_emptied_segment, 3),
 	RULE(an_emptied_segment_is_repaired_after_a_restart, 3),
