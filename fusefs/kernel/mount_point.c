@@ -12,15 +12,22 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Not even root can create this. A path through it fails with ENOENT, as it would without it. */
-#define GUARD_TARGET "/proc/topicfs-is-not-mounted"
+/* A guard points below itself, so a path through it fails with ELOOP. ENOENT would mean that a key
+ * has no value. The guards of 0.5.0 point below /proc. */
+#define GUARD_SUFFIX "/topicfs-is-not-mounted"
+
+static bool points_below(int dir, const char *name, const char *parent)
+{
+	char wanted[NAME_MAX + sizeof(GUARD_SUFFIX)], target[sizeof(wanted)];
+	const int len = snprintf(wanted, sizeof(wanted), "%s" GUARD_SUFFIX, parent);
+
+	return readlinkat(dir, name, target, sizeof(target)) == len &&
+	       !memcmp(target, wanted, (size_t)len);
+}
 
 bool mount_point_is_guard(int dir, const char *name)
 {
-	char target[sizeof(GUARD_TARGET)];
-
-	return readlinkat(dir, name, target, sizeof(target)) == strlen(GUARD_TARGET) &&
-	       !memcmp(target, GUARD_TARGET, strlen(GUARD_TARGET));
+	return points_below(dir, name, name) || points_below(dir, name, "/proc");
 }
 
 static bool needs_guards(const char *dir)
@@ -44,10 +51,15 @@ static void add_guards(DIR *d, const char *dir)
 {
 	static const char *const names[] = { "topics", "groups",  "schemas", "transactions",
 					     "links",  "cluster", "trash" };
+	char target[NAME_MAX];
 
-	for (size_t i = 0; i < ARRAY_CNT(names); i++)
-		if (symlinkat(GUARD_TARGET, dirfd(d), names[i]) && errno != EEXIST)
+	for (size_t i = 0; i < ARRAY_CNT(names); i++) {
+		snprintf(target, sizeof(target), "%s" GUARD_SUFFIX, names[i]);
+		if ((points_below(dirfd(d), names[i], "/proc") &&
+		     unlinkat(dirfd(d), names[i], 0)) ||
+		    (symlinkat(target, dirfd(d), names[i]) && errno != EEXIST))
 			LOG_AT(LOG_DEBUG, dir, -errno, "cannot create the link %s", names[i]);
+	}
 }
 
 static bool has_files(DIR *d)

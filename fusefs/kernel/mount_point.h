@@ -6,7 +6,7 @@
  * not keep `rm -rf` from deleting the directory, which rules out the immutable attribute.
  *
  *   - An empty directory loses its write permissions, which stops every user but root.
- *   - Root is stopped by *guards*: dangling symbolic links with the names of the mount's
+ *   - Root is stopped by *guards*: looping symbolic links with the names of the mount's
  *     directories. They would make rmdir fail, and another user could not remove them. They are
  *     therefore created only if no directory above is writable for a user other than root, and
  *     never below $TMPDIR.

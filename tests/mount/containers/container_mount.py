@@ -31,7 +31,7 @@ with case_podman() as podman:
     assert_consumes(podman.address("broker"), "orders", ["one"])
 
     assert_eq(0, podman.stop("broker"))
-    # Only the dangling links that protect the mount point remain.
+    # Only the links that protect the mount point remain.
     assert all(entry.is_symlink() and not os.path.exists(entry)
                for entry in os.scandir(f"{shared}/topicfs")), "the mount is removed"
     podman("start", "broker")

@@ -9,7 +9,7 @@ import stat
 import subprocess
 
 from hosts import command, enter_mount_namespace, release_other_cases
-from t import CASE_DIR, LOG, TOPICFS, assert_eq, skip, wait_until
+from t import CASE_DIR, LOG, TOPICFS, assert_eq, assert_errno, skip, wait_until
 
 # fusermount3 requires a user who has a name.
 USER = pwd.getpwnam("nobody")
@@ -82,9 +82,13 @@ os.mkdir(CASE_DIR + "/srv", 0o755)
 command("mount --bind", CASE_DIR + "/srv", "/mnt")
 os.mkdir("/mnt/own")
 os.chown("/mnt/own", USER.pw_uid, USER.pw_gid)
+os.mkdir("/mnt/root")
+os.symlink("/proc/topicfs-is-not-mounted", "/mnt/root/topics")  # as 0.5.0 has left it
 for crash in True, False:
     assert_protected(AS_ROOT, "/mnt/root", serve(AS_ROOT, "/mnt/root", CASE_DIR + "/data", crash))
     assert_protected(AS_ROOT, "/mnt/own", serve(AS_USER, "/mnt/own", HOME + "/data", crash))
+    for guarded in "root", "own":
+        assert_errno("ELOOP", os.stat, f"/mnt/{guarded}/topics/t/keys/k/value")
 with open(LOG, encoding="utf-8") as f:
     assert_eq(1, f.read().count("the mount hides files"))
 assert succeeds(AS_ROOT, 'rm -r "$0/root" "$0/own"', "/mnt")
