@@ -163,6 +163,7 @@ static void get_attr(struct fs *fs, const struct where *w, uint32_t uid, bool re
 		   w->node->view.partition < w->topic->part_cnt) {
 		plain_attr(fs, w, &st);
 	} else if (w->kind == NODE_DATA && w->node->view.what == VIEW_VALUE) {
+		st.st_ino += w->node->value_end;
 		fs_attr_size(&st, w->node->value.size);
 		set_ms(&st.st_mtim, MAX(w->node->value.time_ms, 0));
 	} else if (w->kind == NODE_DATA && w->node->ranges) {

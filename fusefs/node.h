@@ -161,7 +161,10 @@ struct node {
 	struct node_value {
 		uint64_t size;
 		int64_t time_ms;
-	} value;	    /* of keys/KEY/value, as of its lookup or open */
+	} value; /* of keys/KEY/value, as of its lookup or open */
+	/* The offset after the value's record, or 0. It is added to st_ino, because a new value is
+	 * a new file. */
+	uint64_t value_end;
 	bool is_write_only; /* the value was not looked up, because its user may not read it */
 	struct view view;   /* NODE_DATA, NODE_STREAM, NODE_OFFSET */
 	char *name;	    /* owned; the name it was looked up by */

@@ -38,7 +38,7 @@ static int find_value(struct fs_req *req, const struct where *w, const struct vi
 	const struct record *rec;
 	struct where made;
 	int r = key_value_find(key_dir_part(w->key, w->topic), w->key, &rec, why);
-	uint64_t size = 0;
+	uint64_t size = 0, end;
 	int64_t time_ms;
 
 	part_may_block(fs->parts, could_block);
@@ -47,9 +47,12 @@ static int find_value(struct fs_req *req, const struct where *w, const struct vi
 	if (!view_is_json(view->format))
 		size = (uint64_t)rec->value_len + (view->format == VIEW_LINES);
 	time_ms = rec->timestamp_ms;
+	end = (uint64_t)rec->offset + 1;
 	r = node_new(fs, w, view, name, ret_id);
-	if (!r && node_find(fs, *ret_id, &made))
+	if (!r && node_find(fs, *ret_id, &made)) {
 		made.node->value = (struct node_value){ size, time_ms };
+		made.node->value_end = end;
+	}
 	return r;
 }
 

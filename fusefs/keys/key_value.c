@@ -47,6 +47,7 @@ static int value_open(struct fs *fs, struct handle *h, const struct where *w, st
 	if (r)
 		return r;
 	h->node->value.time_ms = rec->timestamp_ms;
+	h->node->value_end = (uint64_t)rec->offset + 1;
 	render_record(h, text, h->part, rec);
 	h->node->value.size = text->len;
 	h->part->records_out++;
@@ -69,6 +70,7 @@ static void value_save(struct fs *fs, const struct handle *h)
 	const struct iovec iov[] = { { &h->node->value, sizeof(h->node->value) },
 				     { text->data, text->len } };
 
+	relay_put_count(fs, h, h->node->value_end);
 	if (fs->relay)
 		relay_put_bytes(fs, h, iov, ARRAY_CNT(iov));
 }
@@ -84,6 +86,7 @@ static int value_resume(struct fs *fs, struct handle *h, const struct saved_file
 	if (!h->priv)
 		return -ENOMEM;
 	h->part = key_dir_part(h->key, h->topic);
+	h->node->value_end = saved->record->line_cnt;
 	memcpy(&h->node->value, b->data, skip);
 	buf_put(h->priv, b->data + skip, b->len - skip);
 	return buf_err(h->priv);

@@ -55,6 +55,7 @@ static void save(struct fs *fs, const struct handle *h)
 	w->s.len = w->contents.len;
 	h->node->value.size = w->contents.len;
 	h->node->output_size = 0;
+	relay_put_count(fs, h, h->node->value_end);
 	if (fs->relay)
 		relay_put_bytes(fs, h, &(struct iovec){ &w->s, sizeof(w->s) }, 1);
 }
@@ -335,7 +336,8 @@ static struct closer find_closer(struct fs_req *req, const struct handle *h)
 	const bool has_owner = s->owner && s->owner == req->in.owner;
 
 	/* Without the inode, only an exit is recognized, which saves reading all descriptors. */
-	return closer_of(req, h, s->writer, has_owner, s->is_dirty ? node_ino(&w) : 0);
+	return closer_of(req, h, s->writer, has_owner,
+			 s->is_dirty ? node_ino(&w) + h->node->value_end : 0);
 }
 
 static void writer_flush(struct fs *fs, struct fs_req *req, struct handle *h)
@@ -436,6 +438,7 @@ static int writer_restore(struct fs *fs, struct handle *h, const struct saved_fi
 	w = writer_of(h);
 	memcpy(&w->s, saved->bytes.data, sizeof(w->s));
 	h->node->value.size = w->s.len;
+	h->node->value_end = saved->record->line_cnt;
 	return w->s.is_unsaved ? -ENODATA
 			       : relay_get_contents(fs->relay, h, w->s.len, &w->contents);
 }

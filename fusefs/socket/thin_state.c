@@ -16,6 +16,7 @@
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote_impl.h"
 #include "fusefs/groups/stream_commit.h"
+#include "fusefs/keys/key_files.h"
 #include "fusefs/keys/key_writer.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/socket/reader_resume.h"
@@ -274,9 +275,14 @@ void thin_state_respond(struct client *c, struct buf *frame)
 				   .recovery = c->is_open ? THIN_REFRESH : THIN_LOST };
 	struct handle *h = client_handle(c);
 	struct buf state = { 0 };
+	struct where w;
 
 	if (c->node.id && !c->a.err) {
 		a.ino = c->node.attr.st_ino;
+		if (node_find(c->fs, c->node.id, &w) && where_is_value(&w)) {
+			a.ino = node_ino(&w);
+			a.frontier = client_op(c) == THIN_LOOKUP ? w.node->value_end : 0;
+		}
 		a.link_cnt = c->node.attr.st_nlink;
 		a.block_len = c->node.attr.st_blksize;
 		a.block_cnt = c->node.attr.st_blocks;

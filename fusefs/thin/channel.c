@@ -598,9 +598,8 @@ static void send_call(struct tm_channel *ch, struct tm_call *c)
 {
 	int r;
 
-	if (!c->is_described &&
-	    session_describe(fuse_req_ctx(c->req)->pid, c->path, ch->file ? ch->file->ino : 0,
-			     c->try_cnt++, &c->q)) {
+	if (!c->is_described && session_describe(fuse_req_ctx(c->req)->pid, c->path,
+						 tm_file_ino(ch->file), c->try_cnt++, &c->q)) {
 		set_due(ch);
 		return;
 	}
@@ -721,7 +720,7 @@ static bool check_caller(struct tm_call *c)
 	}
 	if (is_flush && !c->is_described)
 		c->is_described = !session_describe(fuse_req_ctx(c->req)->pid, c->path,
-						    ch->file->ino, 0, &c->q);
+						    tm_file_ino(ch->file), 0, &c->q);
 	if (!tm_caller_is_gone(c))
 		return false;
 	if (is_flush || (c == ch->sent && ch->file && ch->file->node)) {

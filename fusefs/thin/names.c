@@ -58,6 +58,8 @@ static void on_entry(struct tm_call *c, const struct thin_response *a)
 		fuse_reply_err(c->req, -a->base.err ?: ENOMEM);
 		return;
 	}
+	if (!n->is_directory)
+		n->attr.st_ino += a->frontier;
 	if (c->done == on_entry)
 		tm_watch_on_lookup(c, n, a);
 	tm_assume_on_lookup(c->req, n);

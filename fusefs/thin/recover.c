@@ -109,7 +109,8 @@ static int on_synced(struct tm_file *f, const struct tm_call *c)
 static void end_flush(struct tm_file *f, const struct tm_call *c, int err)
 {
 	if (!err || !c->req ||
-	    session_close_kind(fuse_req_ctx(c->req)->pid, f->ino) != SESSION_CLOSE_DUPLICATE)
+	    session_close_kind(fuse_req_ctx(c->req)->pid, tm_file_ino(f)) !=
+		    SESSION_CLOSE_DUPLICATE)
 		tm_unsynced_remove(f, c->q.caller.lock_owner);
 }
 

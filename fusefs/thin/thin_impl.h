@@ -155,6 +155,12 @@ struct tm_file {
 	char path[];
 };
 
+/* The inode number that /proc shows for the file's descriptors. f may be NULL. */
+static inline uint64_t tm_file_ino(const struct tm_file *f)
+{
+	return f && f->node ? f->node->attr.st_ino : 0;
+}
+
 /* A process whose unlink or rmdir has been refused. */
 struct tm_remover {
 	int32_t process;

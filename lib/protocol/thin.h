@@ -170,6 +170,8 @@ struct thin_response {
 	 * FILES_DATA_MAX, and then take several writes to repeat. */
 	uint32_t held_len;
 	/* Only with THIN_RESUME and THIN_RESEND. The first such response has a state. */
+	/* After THIN_LOOKUP, a mount adds this to ino, which is the same for all values of a key.
+	 */
 	uint64_t frontier;
 	struct word state; /* borrowed and opaque; empty if it has not changed */
 };
