@@ -19,6 +19,7 @@
 #include "fusefs/write/closer.h"
 #include "lib/base/fund.h"
 #include "lib/base/log.h"
+#include "lib/base/utf8.h"
 
 #include <stdlib.h>
 
@@ -100,6 +101,63 @@ void key_writer_discard(struct fs *fs, struct handle *h, const char *cause)
 		LOG_AT(LOG_WARN, h->topic->name, 0, "%s", text);
 }
 
+/* ---- Checking the contents ---- */
+
+static struct record record_of(const struct key_dir *d, const void *value, uint32_t len)
+{
+	return (struct record){ .key = d->key.data,
+				.key_len = (uint32_t)d->key.len,
+				.value = value,
+				.value_len = len,
+				.timestamp_ms = RECORD_NO_TIMESTAMP,
+				.offset = -1 };
+}
+
+static struct record contents_as_record(const struct handle *h)
+{
+	struct word value = word_of_buf(&writer_of(h)->contents);
+
+	if (h->view.format == VIEW_LINES && value.len && value.text[value.len - 1] == '\n')
+		value.len--;
+	return record_of(h->key, value.text, (uint32_t)value.len);
+}
+
+static int check_text(const struct handle *h, struct word w, struct be_why *why)
+{
+	if (h->view.format != VIEW_LINES || !w.len ||
+	    (!memchr(w.text, 0, w.len) && utf8_is_valid(w.text, w.len)))
+		return 0;
+	return why_fail(why, -EINVAL,
+			"value takes only UTF-8 text without NUL bytes, because a read adds a "
+			"newline: write binary data to value.msg");
+}
+
+/* Drops the bytes at both ends that may belong to a character of another write. */
+static struct word whole_characters(const struct file_write *wr)
+{
+	const uint8_t *data = (const uint8_t *)wr->data;
+	size_t start = 0, end = wr->len;
+
+	while (wr->off && start < MIN(end, (size_t)3) && (data[start] & 0xc0) == 0x80)
+		start++;
+	for (size_t len = 1; len <= MIN(wr->len - start, (size_t)3); len++) {
+		const uint8_t c = data[wr->len - len];
+
+		if ((c & 0xc0) == 0x80)
+			continue;
+		if (c >= 0xc2 && c <= 0xf4 && len < (c < 0xe0 ? 2U : c < 0xf0 ? 3U : 4U))
+			end -= len;
+		break;
+	}
+	return (struct word){ wr->data + start, end - start };
+}
+
+/* Shells ignore close(), so a write fails if it shows that the value cannot be stored. */
+static int check_write(const struct handle *h, const struct file_write *wr, struct be_why *why)
+{
+	return check_text(h, whole_characters(wr), why);
+}
+
 /* ---- Changing the contents ---- */
 
 static int check_len(struct fs *fs, const struct handle *h, uint64_t len, struct be_why *why)
@@ -158,11 +216,18 @@ static void writer_write(struct fs *fs, struct fs_req *req, struct handle *h,
 {
 	struct key_writer *w = writer_of(h);
 	const bool continues = wr->off == w->contents.len;
+	struct be_why why = { 0 };
+	int r;
 
 	fs->writes++;
 	h->marks.is_unhandled = false;
 	if (!change(req, h, wr->off, (struct word){ wr->data, wr->len }))
 		return;
+	r = check_write(h, wr, &why);
+	if (r) {
+		fail(req, h, r, why.text);
+		return;
+	}
 	w->is_scattered |= !continues;
 	w->s.is_dirty = true;
 	w->s.is_synchronous |= !!(wr->flags & O_DSYNC);
@@ -205,25 +270,6 @@ static void writer_read(struct file_read *rd)
 
 /* ---- Storing ---- */
 
-static struct record record_of(const struct key_dir *d, const void *value, uint32_t len)
-{
-	return (struct record){ .key = d->key.data,
-				.key_len = (uint32_t)d->key.len,
-				.value = value,
-				.value_len = len,
-				.timestamp_ms = RECORD_NO_TIMESTAMP,
-				.offset = -1 };
-}
-
-static struct record contents_as_record(const struct handle *h)
-{
-	struct word value = word_of_buf(&writer_of(h)->contents);
-
-	if (h->view.format == VIEW_LINES && value.len && value.text[value.len - 1] == '\n')
-		value.len--;
-	return record_of(h->key, value.text, (uint32_t)value.len);
-}
-
 /* Opens the partition, and checks whether it would accept the record now. */
 static int check_record(const struct fs *fs, struct be_partition *p, const struct record *rec,
 			struct be_why *why)
@@ -243,7 +289,7 @@ static int check_contents(const struct fs *fs, const struct handle *h, struct be
 
 	if (handle_is_gone(h))
 		return why_fail(why, -ESTALE, "the topic was deleted");
-	return key_check_open_file(h, why) ?: check_record(fs, h->part, &rec, why);
+	return key_check_open_file(h, why) ?: check_text(h, word_of_buf(&writer_of(h)->contents), why) ?: check_record(fs, h->part, &rec, why);
 }
 
 /* Whether the previous process has appended the record for the request that is being replayed. */
