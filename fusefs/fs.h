@@ -69,7 +69,9 @@ struct fs {
 	uint32_t idle_cnt;
 	uint64_t shared_nodes[SHARED_NODE_CNT]; /* node ids by the hash of topic and name */
 	struct key_dirs keys;
-	struct timer key_timer; /* for key_feeds_save() */
+	struct timer key_timer;	   /* for key_feeds_save() */
+	struct list closed_values; /* their RELEASE waits for the record (keys/key_writer.c) */
+	uint64_t closed_value_cnt; /* so far */
 	struct tally user_handles, user_parked;
 	struct tally user_bytes; /* file_memory.h */
 	struct remover removers[REMOVER_CNT];

@@ -61,6 +61,7 @@ int fs_init(struct fs *fs, const struct backend *be)
 			   .access_generation = 1 };
 	list_init(&fs->handles);
 	list_init(&fs->held_lines);
+	list_init(&fs->closed_values);
 	list_init(&fs->idle_nodes);
 	list_init(&fs->changes);
 	list_init(&fs->again);

@@ -8,6 +8,7 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/keys/key_feed.h"
+#include "fusefs/keys/key_writer.h"
 #include "fusefs/ops.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/read/partition_file.h"
@@ -431,7 +432,7 @@ void ops_release(struct fs *fs, struct handle *h)
 
 void op_release(struct fs_req *req, struct handle *h)
 {
-	if (held_line_release(req, h))
+	if (held_line_release(req, h) || (is_key_writer(h) && key_writer_release(req, h)))
 		return;
 	last_line_release(req, h);
 	ops_release(req->fs, h);

@@ -25,7 +25,7 @@ enum park_kind {
 	PARK_CHANGE,
 	PARK_LOCK,
 	PARK_REDO,
-	PARK_OPEN, /* it is open, and what it shows is told when the next coordinator knows it */
+	PARK_OPEN, /* an OPEN or a RELEASE, which parked.finish ends */
 };
 
 struct parked {
@@ -103,6 +103,8 @@ bool fs_must_block(struct fs_req *req);
 /* The same of what bring() brings: -EINPROGRESS, and the token comes back. */
 void fs_redo_after(struct fs_req *req, int (*bring)(void *ctx, struct completion *token),
 		   void *ctx);
+/* The same, once the owner of the buffer completes the u64 token that this appends to it. */
+void fs_redo_later(struct fs_req *req, struct buf *tokens);
 /* The same of what has begun: no signal ends it. */
 void fs_redo_begun(struct fs_req *req, int (*bring)(void *ctx, struct completion *token),
 		   void *ctx);

@@ -7,6 +7,7 @@
 #include "daemon/core/backend/backend_topics.h"
 #include "fusefs/fs.h"
 #include "fusefs/groups/member.h"
+#include "fusefs/keys/key_writer.h"
 #include "fusefs/restart/relay.h"
 
 #include <errno.h>
@@ -98,6 +99,23 @@ void fs_redo_after(struct fs_req *req, int (*start_wait)(void *ctx, struct compl
 	redo_after(req, start_wait, ctx, false);
 }
 
+static int add_token(void *ctx, struct completion *token)
+{
+	struct buf *waits = ctx;
+
+	if (buf_reserve(waits, sizeof(uint64_t))) {
+		waits->err = 0;
+		return -ENOMEM;
+	}
+	buf_put_le64(waits, completion_id(token));
+	return -EINPROGRESS;
+}
+
+void fs_redo_later(struct fs_req *req, struct buf *tokens)
+{
+	fs_redo_after(req, add_token, tokens);
+}
+
 void fs_redo_begun(struct fs_req *req, int (*start_wait)(void *ctx, struct completion *token),
 		   void *ctx)
 {
@@ -174,6 +192,8 @@ bool fs_makes_sure(struct fs_req *req, const struct where *w)
 {
 	const struct be_topic *topic;
 
+	if (key_writer_delays(req, w))
+		return true;
 	return has_ends(w, &topic) && awaits_barrier(req, topic, is_status(w->kind));
 }
 

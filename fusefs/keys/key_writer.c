@@ -5,7 +5,7 @@
  *
  * The kernel sends FLUSH for every descriptor, and does not wait for RELEASE. A FLUSH stores
  * the value if it is known to be the last one, so that close() can wait for the record and report
- * a failure. Otherwise RELEASE stores it.
+ * a failure. Otherwise RELEASE stores it, and later reads wait for that request.
  *
  * The relay has a copy of the contents and of struct writer_state. A write names its position, so
  * replaying one is harmless.
@@ -38,10 +38,15 @@ struct writer_state {
 
 struct key_writer {
 	struct fs *fs;
+	struct handle *h;
 	struct writer_state s;
 	struct buf contents;
 	bool is_scattered; /* the contents are not just the writes since the last store, in order */
 	bool is_sealed;
+	/* While RELEASE waits for the record. */
+	struct list link; /* fs->closed_values */
+	uint64_t number;  /* fs->closed_value_cnt */
+	struct buf waits; /* u64: the tokens of the requests that wait for it */
 };
 
 static struct key_writer *writer_of(const struct handle *h)
@@ -420,7 +425,8 @@ static void writer_flush(struct fs *fs, struct fs_req *req, struct handle *h)
 		fs_reply_err(req, 0);
 }
 
-static int writer_drain(struct fs *fs, struct handle *h, struct be_why *why)
+/* Whether the last close has a value to store. */
+static bool is_complete(struct fs *fs, struct handle *h)
 {
 	const struct writer_state *s = &writer_of(h)->s;
 
@@ -429,14 +435,95 @@ static int writer_drain(struct fs *fs, struct handle *h, struct be_why *why)
 	/* After an unmount, the kernel drops the RELEASE of a file that has been closed. */
 	else if (fs->ends && !(fs->is_unmounted && h->marks.is_flushed))
 		key_writer_discard(fs, h, "the broker is shutting down");
-	return s->is_dirty && !s->err ? store(fs, h, why) : 0;
+	return s->is_dirty && !s->err;
+}
+
+/* Stores the value if no request can wait for it. */
+static int writer_drain(struct fs *fs, struct handle *h, struct be_why *why)
+{
+	return is_complete(fs, h) ? store(fs, h, why) : 0;
+}
+
+static void finish_release(struct fs *fs, struct parked *p, int err, const struct be_why *why)
+{
+	struct fs_req *req = p->req;
+	struct handle *h = p->h;
+	struct buf waits = writer_of(h)->waits;
+
+	writer_of(h)->waits = (struct buf){ 0 };
+	writer_of(h)->s.err = err;
+	if (err)
+		fs_note(fs, handle_errno(h, err), &(struct be_caller){ .uid = h->uid }, h,
+			why && *why->text ? why->text : "the value may not have been stored");
+	unpark(fs, p);
+	fs->release(fs, h);
+	fs_reply_err(req, 0);
+	for (size_t pos = 0; pos < waits.len; pos += sizeof(uint64_t))
+		fs_on_done(fs, completion_of(le64_load(waits.data + pos)), 0, NULL);
+	buf_fini(&waits);
+}
+
+bool key_writer_release(struct fs_req *req, struct handle *h)
+{
+	struct key_writer *w = writer_of(h);
+	struct fs *fs = req->fs;
+	struct be_why why = { 0 };
+	struct parked *p;
+	int r;
+
+	if (fs->ends || !(is_replay(fs, h) || is_complete(fs, h)))
+		return false;
+	p = park(fs, req, PARK_OPEN, h);
+	if (!p) {
+		fs->release(fs, h);
+		return true;
+	}
+	p->finish = finish_release;
+	w->number = ++fs->closed_value_cnt;
+	list_put(&fs->closed_values, &w->link);
+	r = fund_fill() ?: store(fs, h, &why) ?: part_wait(h->part, PART_COMMITTED, &p->done);
+	if (r != -EINPROGRESS)
+		finish_release(fs, p, r, &why);
+	return true;
+}
+
+static bool is_read_by(const struct handle *h, const struct where *w)
+{
+	const struct record_key key = h->key->key;
+
+	if (w->kind != NODE_DATA || w->topic != h->topic)
+		return false;
+	return !w->key || w->key->is_partial ||
+	       (w->key->key.len == key.len && !memcmp(w->key->key.data, key.data, key.len));
+}
+
+bool key_writer_delays(struct fs_req *req, const struct where *where)
+{
+	/* The values that are closed during the wait must not prolong it. */
+	const uint64_t last = req->attempts.closed_value_cnt ?: req->fs->closed_value_cnt;
+
+	LIST_FOREACH(pos, &req->fs->closed_values) {
+		struct key_writer *w = LIST_ENTRY(pos, struct key_writer, link);
+
+		if (w->number <= last && !req->is_at_once && is_read_by(w->h, where)) {
+			req->attempts.closed_value_cnt = last;
+			fs_redo_later(req, &w->waits);
+			return true;
+		}
+	}
+	return false;
 }
 
 static void writer_release(struct fs *fs, struct handle *h)
 {
-	if (h->priv)
-		buf_fini(&writer_of(h)->contents);
-	free(h->priv);
+	struct key_writer *w = writer_of(h);
+
+	if (!w)
+		return;
+	list_remove(&w->link);
+	buf_fini(&w->waits);
+	buf_fini(&w->contents);
+	free(w);
 }
 
 /* ---- Opening ---- */
@@ -460,6 +547,8 @@ static int writer_new(struct fs *fs, struct handle *h)
 	if (!h->priv)
 		return -ENOMEM;
 	writer_of(h)->fs = fs;
+	writer_of(h)->h = h;
+	list_init(&writer_of(h)->link);
 	h->mode = READ_NEW_VALUE;
 	h->part = key_dir_part(h->key, h->topic);
 	return 0;

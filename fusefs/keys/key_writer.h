@@ -17,6 +17,10 @@ static inline bool is_key_writer(const struct handle *h)
 MUST_CHECK int key_writer_check_open(const struct where *w, int flags, const char **ret_why);
 /* Handles ftruncate(). Returns false if it has rejected the request. */
 MUST_CHECK bool key_writer_truncate(struct fs_req *req, struct handle *h, uint64_t len);
+/* Handles a RELEASE that stores the value. Returns false if there is nothing to wait for. */
+bool key_writer_release(struct fs_req *req, struct handle *h);
+/* Whether the request is retried after such a RELEASE, because it could miss that value. */
+bool key_writer_delays(struct fs_req *req, const struct where *where);
 /* Makes sure that the file stores nothing more, and gives the cause in `errors`. The cause is NULL
  * if the client still has the bytes. */
 void key_writer_discard(struct fs *fs, struct handle *h, const char *cause);

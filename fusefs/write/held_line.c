@@ -611,18 +611,6 @@ bool held_line_release(struct fs_req *req, struct handle *h)
 	return true;
 }
 
-static int wait_for_release(void *ctx, struct completion *token)
-{
-	struct buf *waits = ctx;
-
-	if (buf_reserve(waits, sizeof(uint64_t))) {
-		waits->err = 0;
-		return -ENOMEM;
-	}
-	buf_put_le64(waits, completion_id(token));
-	return -EINPROGRESS;
-}
-
 bool held_line_delays(struct fs_req *req)
 {
 	struct fs *fs = req->fs;
@@ -632,7 +620,7 @@ bool held_line_delays(struct fs_req *req)
 
 		if (l->is_awaited && l->state.writer.uid == req->caller.uid &&
 		    can_write_pieces(req)) {
-			fs_redo_after(req, wait_for_release, &fs->released.waits);
+			fs_redo_later(req, &fs->released.waits);
 			return true;
 		}
 	}
