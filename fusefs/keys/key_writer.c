@@ -30,11 +30,14 @@ struct writer_state {
 	uint64_t owner;	    /* the lock owner of the last write */
 	int32_t writer;	    /* the process of the last write; 0: hidden */
 	int32_t err;	    /* the failure after which nothing is stored */
-	bool is_dirty;	    /* the contents have changed since they were stored */
+	bool is_dirty;	    /* the contents must be stored, even if they are empty */
 	bool has_writer_closed;
 	bool is_synchronous; /* O_SYNC or O_DSYNC */
 	bool is_unsaved;     /* the relay lacks some of the contents */
+	bool has_closed;     /* any descriptor */
 };
+
+static_assert(sizeof(struct writer_state) == 40, "the layout of RELAY_VERSION");
 
 struct key_writer {
 	struct fs *fs;
@@ -414,7 +417,7 @@ static void writer_flush(struct fs *fs, struct fs_req *req, struct handle *h)
 		store_and_wait(req, h, s->is_synchronous ? PART_STABLE : PART_COMMITTED);
 		return;
 	}
-	h->marks.is_flushed = true;
+	h->marks.is_flushed = s->has_closed = true;
 	save(fs, h);
 	/* RELEASE cannot report a failure, so this is the last chance. More bytes may follow. */
 	if (s->is_dirty && is_concerned && c.how != SESSION_CLOSE_DUPLICATE)
@@ -435,7 +438,8 @@ static bool is_complete(struct fs *fs, struct handle *h)
 	/* After an unmount, the kernel drops the RELEASE of a file that has been closed. */
 	else if (fs->ends && !(fs->is_unmounted && h->marks.is_flushed))
 		key_writer_discard(fs, h, "the broker is shutting down");
-	return s->is_dirty && !s->err;
+	/* A file whose open() was interrupted has had neither a write nor a close(). */
+	return s->is_dirty && !s->err && (s->len || s->owner || s->has_closed);
 }
 
 /* Stores the value if no request can wait for it. */
@@ -558,8 +562,11 @@ static int writer_open(struct fs *fs, struct handle *h, const struct where *w, s
 		       struct be_why *why)
 {
 	h->opener = handle_tgid(h, c->pid);
+	if (writer_new(fs, h))
+		return -ENOMEM;
+	writer_of(h)->s.is_dirty = fs->request->in.flags & O_TRUNC;
 	/* Any other error of the log is reported when the value is stored. */
-	return writer_new(fs, h) ?: (part_open(h->part, why) == -EAGAIN ? -EAGAIN : 0);
+	return part_open(h->part, why) == -EAGAIN ? -EAGAIN : 0;
 }
 
 static int writer_restore(struct fs *fs, struct handle *h, const struct saved_file *saved)
@@ -572,6 +579,7 @@ static int writer_restore(struct fs *fs, struct handle *h, const struct saved_fi
 		return -ENOMEM;
 	w = writer_of(h);
 	memcpy(&w->s, saved->bytes.data, sizeof(w->s));
+	h->opener = saved->opener.tgid;
 	h->node->value.size = w->s.len;
 	h->node->value_end = saved->record->line_cnt;
 	return w->s.is_unsaved ? -ENODATA
@@ -614,6 +622,7 @@ struct key_writer_progress key_writer_progress(const struct handle *h)
 void key_writer_seal(struct handle *h)
 {
 	writer_of(h)->is_sealed = true;
+	writer_of(h)->s.is_dirty = false;
 }
 
 /* ---- Removing ---- */

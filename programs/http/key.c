@@ -119,7 +119,8 @@ static bool get_value(struct request *q, struct answer *a)
 	       explain_absence(q);
 }
 
-/* A file without a write stores nothing, so an empty value needs the newline that `value` drops. */
+/* A broker of 0.5.0 stores no empty file, so an empty value needs the newline that `value` drops.
+ */
 /* A client that sends a condition relies on it. */
 static bool check_unconditional(struct request *q)
 {
