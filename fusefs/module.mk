@@ -58,7 +58,8 @@ fusefs/read_CHECKS := retention_hole \
 FOLDERS += fusefs/keys
 fusefs/keys_SRC := key_dir.c key_feed.c key_list.c key_merge.c key_names.c key_prefix.c \
 	key_value.c key_writer.c
-fusefs/keys_USES := $(fusefs_BELOW) replication/part_keys.h lib/protocol/key_position.h fusefs
+fusefs/keys_USES := $(fusefs_BELOW) replication/part_keys.h replication/part_claim.h \
+	lib/protocol/key_position.h fusefs
 fusefs/keys_CHECKS := key_*
 
 # The files below groups/ in the mount.

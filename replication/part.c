@@ -1,4 +1,5 @@
 /* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
+#include "replication/part_claim.h"
 #include "replication/part_erase.h"
 #include "replication/part_expiry.h"
 #include "replication/part_receipts.h"
@@ -46,6 +47,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->openings);
 	list_init(&all->unasked);
 	list_init(&all->turns);
+	list_init(&all->claims);
 	list_init(&all->held);
 	list_init(&all->reads);
 	list_init(&all->flushes);
@@ -110,6 +112,7 @@ void parts_free(struct parts *all)
 	buf_fini(&all->batches);
 	buf_fini(&all->kept);
 	parts_free_awaits(all);
+	claims_free(all);
 	free(all);
 }
 

@@ -7,6 +7,7 @@
 #include "lib/base/assert.h"
 #include "lib/base/hash.h"
 #include "lib/base/producer_id.h"
+#include "replication/part_claim.h"
 #include "replication/part_key_log.h"
 #include "replication/part_receipts.h"
 #include "store/sequences.h"
@@ -105,7 +106,7 @@ static void update_receipts(struct part_replica *pr, struct pending_append *s)
 	bool is_own = s->head.sender == all_of(pr)->sender || s->head.origin == APPEND_CONDITIONAL;
 	int32_t first_epoch = is_own ? s->first_epoch : -1;
 
-	if (!s->head.cnt && data.len)
+	if (!s->head.cnt && data.len && s->head.origin != APPEND_CONDITIONAL)
 		receipts_on_verified(pr->part, data, s->head.epoch,
 				     (unsigned)MAX(s->done.timestamp_ms, 0));
 	else if (s->head.cnt && !continues_producer(s) && s->head.until != PART_STABLE &&
@@ -454,6 +455,33 @@ int part_fence(struct be_partition *p, int32_t term, struct completion *token)
 	return r ? r : wait_for(p->replica, s, PART_COMMITTED, token);
 }
 
+int part_send_claim(struct be_partition *p, const struct claim_request *q, struct completion *token)
+{
+	struct pending_append *s = pending_new(p);
+	struct part_appended done;
+	struct be_why why = { 0 };
+	int r;
+
+	if (!s)
+		return -ENOMEM;
+	s->is_private = true;
+	s->head.origin = APPEND_CONDITIONAL;
+	s->head.is_by_key = true;
+	s->head.until = PART_WRITTEN;
+	s->head.expected_off = (int64_t)(q->id * 4 + q->op);
+	buf_put(&s->data, q->key.data, q->key.len);
+	/* The retry of a renewal would bring the claim back. */
+	LIST_FOREACH(pos, &p->replica->sendings) {
+		struct append_head *h = &LIST_ENTRY(pos, struct pending_append, link)->head;
+
+		if (q->op == CLAIM_DROP && !h->cnt &&
+		    (uint64_t)h->expected_off == q->id * 4 + CLAIM_RENEW)
+			h->expected_off = s->head.expected_off;
+	}
+	r = begin(p->replica, s, &done, &why);
+	return r ?: token ? wait_for(p->replica, s, PART_WRITTEN, token) : -EINPROGRESS;
+}
+
 /* The last append that a caller can wait for, or NULL. A conflict must reach only its own writer.
  */
 static struct pending_append *last_awaitable(const struct part_replica *pr)
@@ -537,6 +565,12 @@ void part_send_refused(struct part_replica *pr)
 	part_replica_touch(pr);
 }
 
+/* Whether an earlier attempt got no response. A claim has nothing to store. */
+static bool may_be_stored(const struct pending_append *s)
+{
+	return s->tries >= 2 && (s->head.cnt || s->head.origin != APPEND_CONDITIONAL);
+}
+
 /* Whether this response ends the append. After an error, an earlier attempt may still be stored, so
  * retries continue until the outcome is known. */
 static bool is_final(const struct pending_append *s, int err)
@@ -546,7 +580,7 @@ static bool is_final(const struct pending_append *s, int err)
 	if (s->head.is_by_key && err == -EHOSTUNREACH)
 		return true;
 	/* An idempotent producer does its own retries. Retrying does not resolve a conflict. */
-	return !err || s->tries < 2 || s->head.origin == APPEND_IDEMPOTENT ||
+	return !err || !may_be_stored(s) || s->head.origin == APPEND_IDEMPOTENT ||
 	       append_is_taken(&s->head, err) || err == -EDOM;
 }
 
@@ -557,7 +591,7 @@ static void conclude(struct part_replica *pr, struct pending_append *s, int err,
 {
 	struct be_why unknown;
 
-	if (!err || s->tries < 2 || append_is_taken(&s->head, err)) {
+	if (!err || !may_be_stored(s) || append_is_taken(&s->head, err)) {
 		finish(pr, s, err != -EDOM ? err : s->head.is_by_key ? -EEXIST : -ERANGE, why);
 		return;
 	}

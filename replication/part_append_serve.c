@@ -7,6 +7,7 @@
 #include "lib/base/assert.h"
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
+#include "replication/part_claim.h"
 #include "replication/part_key_log.h"
 #include "replication/part_receipts.h"
 
@@ -217,28 +218,44 @@ static int check_key(struct part_replica *pr, const struct append_head *h, const
 	return r;
 }
 
+static int admit(struct part_replica *pr, const struct append_head *h, struct be_why *why)
+{
+	/* A commit that was decided before the deletion must stay atomic if the topic is restored.
+	 */
+	if (pr->part->topic->entry && h->origin != APPEND_COMMIT && h->term < 0)
+		return why_fail(why, -ESTALE, "the topic was deleted");
+	if (h->is_denied)
+		return why_fail(why, -EACCES, SCOPE_DENIED_TEXT);
+	return part_check_writer(pr->part, why) ?: part_replica_check(pr->part, why);
+}
+
+static int serve_claim(struct part_replica *pr, const struct append_head *h, struct record_key key,
+		       struct be_why *why)
+{
+	const struct claim_request q = { (enum claim_op)(h->expected_off % 4),
+					 (uint64_t)h->expected_off / 4, key, all_of(pr)->mono_ms };
+	int r = q.op <= CLAIM_TAKE || h->is_denied ? admit(pr, h, why) : 0;
+
+	if (!r && q.op == CLAIM_TAKE)
+		r = pr->part->far ? -EAGAIN : compare_key(pr, key, 0, why);
+	/* A creator that loses stores nothing, so the leader saves itself the confirmation. */
+	if (r)
+		return r == -EDOM ? -EEXIST : r;
+	pr->conflict_end = 0;
+	return claims_apply(pr->part, &q, why);
+}
+
 static int store(struct part_replica *pr, const struct append_head *h, const void *data, size_t len,
 		 const struct part_stored *stored, struct part_appended *ret, struct be_why *why)
 {
 	struct plog *log = pr->part->log;
 	struct plog_appended done;
-	/* A commit that was decided before the deletion must stay atomic if the topic is restored.
-	 */
-	bool is_trashed = pr->part->topic->entry && h->origin != APPEND_COMMIT && h->term < 0;
-	int r = is_trashed	      ? -ESTALE
-		: h->is_denied	      ? -EACCES
-		: pr->part->is_mirror ? -EROFS
-				      : part_replica_check(pr->part, why);
+	int r = admit(pr, h, why);
 
 	/* A log that lacks uploaded records would reuse their offsets. */
 	PRE(!pr->part->must_resume);
 	/* append_lines() cannot skip the records that are already stored. */
 	ERGO(h->is_lines, !stored->cnt);
-	if (is_trashed)
-		snprintf(why->text, sizeof(why->text), "the topic was deleted");
-	else if (h->is_denied || pr->part->is_mirror)
-		snprintf(why->text, sizeof(why->text),
-			 h->is_denied ? SCOPE_DENIED_TEXT : MIRROR_TEXT);
 	if (!r && h->origin == APPEND_CONDITIONAL)
 		r = h->is_by_key ? check_key(pr, h, data, len, stored, why)
 				 : part_check_offset(pr->part, h->expected_off, why);
@@ -282,6 +299,11 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 	/* The producers' owner has changed, or this broker does not know the new one yet. */
 	if (h->term >= 0 && h->term != all_of(pr)->events.term(all_of(pr)->events.ctx, pr->part))
 		return -EAGAIN;
+	if (h->is_by_key && !h->cnt) {
+		r = serve_claim(pr, h, (struct record_key){ len ? data : "", len }, why);
+		*ret_end = r ? -1 : 0;
+		return r;
+	}
 	r = part_once_look(pr->part, h, &stored, why);
 	if (!r && stored.is_restored)
 		r = verify_retry(pr, h, data, len, &stored);

@@ -49,7 +49,9 @@ struct parts {
 	uint32_t hidden_cnt;	 /* partitions with is_hidden */
 	/* May be NULL. */
 	bool (*is_quarantined)(const struct be_partition *p, struct be_why *why);
-	uint64_t own_bytes;	       /* the total of the broker's own records */
+	uint64_t own_bytes; /* the total of the broker's own records */
+	struct list claims; /* part_claim.h */
+	struct hash_table claims_by_key;
 	struct list reads;	       /* disk reads in flight for part_fetch() */
 	struct list flushes, unsynced; /* for part_flush_impl.h */
 	struct stopwatch clock;

@@ -62,7 +62,16 @@ static void send_append(void *ctx, struct be_partition *p, uint32_t node,
 			const struct append_head *h, const void *data, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
+	struct append_head plain;
 
+	/* An older leader gets an ordinary append without records, so it grants every claim. */
+	if (h->is_by_key && !h->cnt && cluster_peer_version(c, node) < SINCE_KEY_CLAIMS) {
+		plain = *h;
+		plain.origin = APPEND_BROKER;
+		plain.is_by_key = false;
+		h = &plain;
+		len = 0;
+	}
 	wire_put_append(&c->out, address_of(c, p), h);
 	compress_send(c, node, data, len, !h->is_compressed && compress_is_wanted(c, node, len));
 }

@@ -348,7 +348,7 @@ static void get_append(struct cursor *c, struct append_head *ret)
 	if (ret->sender < 0 || ret->expected_off < 0 ||
 	    (ret->sequence | ret->oldest) > SEQUENCE_MASK ||
 	    ((ret->origin == APPEND_IDEMPOTENT || ret->origin == APPEND_CONDITIONAL) &&
-	     (ret->is_lines || !ret->cnt)))
+	     (ret->is_lines || (!ret->cnt && !ret->is_by_key))))
 		c->err = -EBADMSG;
 }
 

@@ -36,7 +36,8 @@
 	X(EARLY_KEY_INDEX, 12) /* Applying key.index=true to several partitions fails */ \
 	X(COMMON_DEFAULTS, 12) /* No default depends on the release that created the cluster */ \
 	X(PRIVATE_LOGINS, 12) \
-	X(EMPTY_REJOIN, 13) /* "A removed broker cannot bring back erased records" */
+	X(EMPTY_REJOIN, 13) /* "A removed broker cannot bring back erased records" */ \
+	X(KEY_CLAIMS, 13) /* An append by key can have no records (replication/part_claim.h) */
 
 /* enum wire_kind */
 #define MESSAGE_VERSIONS(X) \

@@ -526,12 +526,12 @@ static void test_a_question_about_a_partition(void **state)
 static void test_requests_by_key(void **state)
 {
 	static const char key[PART_KEY_LEN_MAX + 1] = "key";
-	const struct append_head h = { .cnt = 1,
-				       .term = -1,
-				       .origin = APPEND_CONDITIONAL,
-				       .expected_off = 7,
-				       .is_by_key = true,
-				       .retry_off = 9 };
+	struct append_head h = { .cnt = 1,
+				 .term = -1,
+				 .origin = APPEND_CONDITIONAL,
+				 .expected_off = 7,
+				 .is_by_key = true,
+				 .retry_off = 9 };
 	struct look l = { .what = LOOK_KEY_RECORDS, .key = { key, PART_KEY_LEN_MAX } };
 
 	wire_put_look(&b, &part, &l);
@@ -548,6 +548,11 @@ static void test_requests_by_key(void **state)
 	assert_true(got.append.is_by_key && got.append.origin == APPEND_CONDITIONAL);
 	assert_int_equal(got.append.expected_off, 7);
 	assert_int_equal(got.append.retry_off, 9);
+	/* A claim has no records. */
+	buf_reset(&b);
+	h.cnt = 0;
+	wire_put_append(&b, &part, &h);
+	assert_int_equal(wire_get(b.data, b.len, &got), 0);
 }
 
 static void test_what_was_seen_there(void **state)
