@@ -120,6 +120,13 @@ static void finish_open(struct fs *fs, struct parked *p, int err, const struct b
 		answer_open(fs, req, h);
 		return;
 	}
+	if (is_key_writer(h)) {
+		unpark(fs, p);
+		fs_refuse_handle(req, err == -ESTALE ? -EIO : err, h, "%s",
+				 why && *why->text ? why->text : "the value cannot be stored now");
+		handle_free(fs, h);
+		return;
+	}
 	/* The file is opened there. */
 	list_remove(&p->link);
 	list_put(&fs->changes, &p->link);
@@ -130,10 +137,12 @@ static void finish_open(struct fs *fs, struct parked *p, int err, const struct b
 	fs_reply_err(req, err);
 }
 
-/* What was committed a moment ago is shown when that survives this broker. False: it does. */
+/* A group's text waits until its commits would survive this broker, and a new value waits for its
+ * leader. Returns false if the caller can reply at once. */
 static bool keep_open(struct fs *fs, struct fs_req *req, struct handle *h, int flags)
 {
 	struct parked *p = park(fs, req, PARK_OPEN, h);
+	struct be_why why = { 0 };
 	int r;
 
 	if (!p) {
@@ -142,6 +151,12 @@ static bool keep_open(struct fs *fs, struct fs_req *req, struct handle *h, int f
 	}
 	p->flags = (unsigned)flags;
 	p->finish = finish_open;
+	if (is_key_writer(h)) {
+		r = key_writer_admit(req, h, &p->done, &why);
+		if (r != -EINPROGRESS)
+			finish_open(fs, p, r, &why);
+		return true;
+	}
 	r = be_group_keep(fs->host, h->group, &p->done);
 	if (r == -EINPROGRESS) {
 		redo_keep(fs, p);
@@ -204,7 +219,8 @@ void op_open(struct fs_req *req, const struct where *node)
 	}
 	r = begin(fs, req, h, &w, &why);
 	if (!r) {
-		if (!h->group || h->mode != READ_TEXT || !keep_open(fs, req, h, flags))
+		if (!(h->group ? h->mode == READ_TEXT : is_key_writer(h)) ||
+		    !keep_open(fs, req, h, flags))
 			reply_open(fs, req, h, flags);
 		return;
 	}

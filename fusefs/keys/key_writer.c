@@ -20,6 +20,7 @@
 #include "lib/base/fund.h"
 #include "lib/base/log.h"
 #include "lib/base/utf8.h"
+#include "replication/part_claim.h"
 
 #include <stdlib.h>
 
@@ -39,6 +40,12 @@ struct writer_state {
 
 static_assert(sizeof(struct writer_state) == 40, "the layout of RELAY_VERSION");
 
+/* How far consecutive writes have got in a JSON text. */
+struct json_progress {
+	uint64_t pos, depth;
+	bool has_begun, has_ended, is_in_string, is_escaped;
+};
+
 struct key_writer {
 	struct fs *fs;
 	struct handle *h;
@@ -46,6 +53,7 @@ struct key_writer {
 	struct buf contents;
 	bool is_scattered; /* the contents are not just the writes since the last store, in order */
 	bool is_sealed;
+	struct json_progress json;
 	/* While RELEASE waits for the record. */
 	struct list link; /* fs->closed_values */
 	uint64_t number;  /* fs->closed_value_cnt */
@@ -160,10 +168,49 @@ static struct word whole_characters(const struct file_write *wr)
 	return (struct word){ wr->data + start, end - start };
 }
 
+/* Returns true if no further bytes could make an invalid text valid. */
+static bool ends_json(struct json_progress *j, char c)
+{
+	const bool was_escaped = j->is_escaped;
+
+	if (j->is_in_string) {
+		j->is_escaped = !was_escaped && c == '\\';
+		j->is_in_string = was_escaped || c != '"';
+		return !j->is_in_string && !j->depth;
+	}
+	if (c == ' ' || c == '\t' || c == '\r' || c == '\n')
+		return j->has_begun && !j->depth && !j->has_ended;
+	j->has_begun = true;
+	if (j->has_ended)
+		return true;
+	if (c == '}' || c == ']')
+		return !j->depth || !--j->depth;
+	j->depth += c == '{' || c == '[';
+	j->is_in_string = c == '"';
+	return !j->depth && !j->is_in_string && !strchr("+-.0123456789Etruefalsn", c);
+}
+
+/* Validates a JSON text once it is complete. A packed value does not show its end. */
+static int check_schema(const struct handle *h, const struct file_write *wr, struct be_why *why)
+{
+	struct key_writer *w = writer_of(h);
+	const struct record rec = contents_as_record(h);
+	bool is_due = false;
+
+	if (!h->topic->schema || !wr->len || wr->off != w->json.pos ||
+	    wr->off + wr->len != w->contents.len || !*w->contents.data)
+		return 0;
+	w->json.pos += wr->len;
+	for (size_t i = 0; i < wr->len && !is_due; i++)
+		is_due = ends_json(&w->json, wr->data[i]);
+	w->json.has_ended |= is_due;
+	return is_due ? batch_check_value(h->topic, &rec, why) : 0;
+}
+
 /* Shells ignore close(), so a write fails if it shows that the value cannot be stored. */
 static int check_write(const struct handle *h, const struct file_write *wr, struct be_why *why)
 {
-	return check_text(h, whole_characters(wr), why);
+	return check_text(h, whole_characters(wr), why) ?: check_schema(h, wr, why) ?: part_check(h->part, why);
 }
 
 /* ---- Changing the contents ---- */
@@ -231,6 +278,8 @@ static void writer_write(struct fs *fs, struct fs_req *req, struct handle *h,
 	h->marks.is_unhandled = false;
 	if (!change(req, h, wr->off, (struct word){ wr->data, wr->len }))
 		return;
+	if (!continues)
+		w->json.pos = UINT64_MAX;
 	r = check_write(h, wr, &why);
 	if (r) {
 		fail(req, h, r, why.text);
@@ -258,6 +307,7 @@ bool key_writer_truncate(struct fs_req *req, struct handle *h, uint64_t len)
 	if (!w->s.owner)
 		w->s.writer = handle_tgid(h, req->caller.pid);
 	w->contents.len = len;
+	w->json.pos = UINT64_MAX;
 	w->s.is_dirty = w->is_scattered = true;
 	save(req->fs, h);
 	return true;
@@ -565,8 +615,20 @@ static int writer_open(struct fs *fs, struct handle *h, const struct where *w, s
 	if (writer_new(fs, h))
 		return -ENOMEM;
 	writer_of(h)->s.is_dirty = fs->request->in.flags & O_TRUNC;
-	/* Any other error of the log is reported when the value is stored. */
+	/* key_writer_admit() reports any other error of the log. */
 	return part_open(h->part, why) == -EAGAIN ? -EAGAIN : 0;
+}
+
+int key_writer_admit(struct fs_req *req, struct handle *h, struct completion *token,
+		     struct be_why *why)
+{
+	const struct thin_request *thin = caller_thin_mount(req->caller.pid);
+	const struct claim_request q = { .op = CLAIM_CHECK };
+
+	/* The file was admitted on an earlier connection. */
+	if (thin && thin->op == THIN_REOPEN)
+		return 0;
+	return part_open_to_append(h->part, why) ?: part_claim(h->part, &q, token, why);
 }
 
 static int writer_restore(struct fs *fs, struct handle *h, const struct saved_file *saved)

@@ -15,6 +15,10 @@ static inline bool is_key_writer(const struct handle *h)
 
 /* Rejects the flags with which a program would expect the old value to stay. */
 MUST_CHECK int key_writer_check_open(const struct where *w, int flags, const char **ret_why);
+/* Asks the leader whether a file that has just been opened could be stored. Returns the result, or
+ * -EINPROGRESS and completes the token. */
+MUST_CHECK int key_writer_admit(struct fs_req *req, struct handle *h, struct completion *token,
+				struct be_why *why);
 /* Handles ftruncate(). Returns false if it has rejected the request. */
 MUST_CHECK bool key_writer_truncate(struct fs_req *req, struct handle *h, uint64_t len);
 /* Handles a RELEASE that stores the value. Returns false if there is nothing to wait for. */
