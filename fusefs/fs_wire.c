@@ -73,7 +73,7 @@ static const struct format formats[] = {
 	{ FUSE_STATFS, .op = FS_STATFS, OUT(statfs) },
 	{ FUSE_MKDIR, .op = FS_MKDIR, .name_cnt = 1, OUT(entry), IN(mkdir), { AT(mkdir, mode) } },
 	{ FUSE_MKNOD, .op = FS_MKNOD, .name_cnt = 1, OUT(entry), IN(mknod), { AT(mknod, mode) } },
-	{ FUSE_CREATE, .op = FS_CREATE, .name_cnt = 1, IN(create) },
+	{ FUSE_CREATE, .op = FS_CREATE, .name_cnt = 1, IN(create), { AT(create, flags) } },
 	{ FUSE_LINK, .op = FS_LINK, .name_cnt = 1, IN(link) },
 	{ FUSE_SYMLINK, .op = FS_LINK, .name_cnt = 1 },
 	{ FUSE_RENAME, .op = FS_RENAME, .name_cnt = 2, IN(rename),

@@ -62,51 +62,55 @@ static void refuse_create(struct fs_req *req, const struct where *w, const char 
 						    : "cannot create files here");
 }
 
-/* For a schema or a value, the reply is ENOSYS on purpose. From then on, the kernel creates every
- * file with mknod and opens it as usual, so an open file always has a name of its own. */
-void op_create(struct fs_req *req, const struct where *w)
+/* Returns false if it has rejected the request. */
+static bool make_node(struct fs_req *req, const struct where *dir, uint64_t *ret_id)
 {
-	if (w->kind == NODE_SUBJECT || key_is_value_name(w, req->in.name))
-		fs_reply_err(req, -ENOSYS);
-	else
-		refuse_create(req, w, req->in.name);
+	const char *name = req->in.name;
+	int r;
+
+	if (dir->kind == NODE_SUBJECT)
+		return !schema_file_make(req, dir, name, ret_id);
+	if (!key_is_value_name(dir, name)) {
+		refuse_create(req, dir, name);
+		return false;
+	}
+	r = key_make_value(req->fs, dir, name, ret_id);
+	if (r)
+		fs_reply_err(req, r);
+	return !r;
 }
 
-static void reply_made(struct fs_req *req, uint64_t id)
+/* Only this request shows O_EXCL. After a reply of ENOSYS, the kernel would never send it again. */
+void op_create(struct fs_req *req, const struct where *w)
+{
+	uint64_t id;
+
+	if (req->transport->origin != FROM_KERNEL) {
+		refuse_create(req, w, req->in.name);
+	} else if (make_node(req, w, &id)) {
+		req->in.op = FS_OPEN;
+		req->in.node = req->created = id;
+		req->in.name = NULL;
+		req->in.data = (struct word){ 0 };
+		req->in.flags &= ~(uint32_t)O_CREAT;
+		req->fs->serve(req);
+	}
+}
+
+void op_mknod(struct fs_req *req, const struct where *dir)
 {
 	struct where w;
 	struct stat st;
-
-	if (!node_find(req->fs, id, &w))
-		ASSERT(!"a newly created node exists");
-	fs_attr(req->fs, &w, req->caller.uid, &st);
-	fs_reply_entry(req, id, &st);
-}
-
-static void make_value(struct fs_req *req, const struct where *dir, const char *name)
-{
-	uint64_t id;
-	const int r = key_make_value(req->fs, dir, name, &id);
-
-	if (r)
-		fs_reply_err(req, r);
-	else
-		reply_made(req, id);
-}
-
-void op_mknod(struct fs_req *req, const struct where *w)
-{
-	const char *name = req->in.name;
 	uint64_t id;
 
-	if (!S_ISREG(req->in.mode))
-		fs_refuse(req, -EPERM, w, name, "cannot create files here");
-	else if (key_is_value_name(w, name))
-		make_value(req, w, name);
-	else if (w->kind != NODE_SUBJECT)
-		refuse_create(req, w, name);
-	else if (!schema_file_make(req, w, name, &id))
-		reply_made(req, id);
+	if (!S_ISREG(req->in.mode)) {
+		fs_refuse(req, -EPERM, dir, req->in.name, "cannot create files here");
+	} else if (make_node(req, dir, &id)) {
+		if (!node_find(req->fs, id, &w))
+			ASSERT(!"a newly created node exists");
+		fs_attr(req->fs, &w, req->caller.uid, &st);
+		fs_reply_entry(req, id, &st);
+	}
 }
 
 void op_link(struct fs_req *req, const struct where *w)

@@ -122,8 +122,11 @@ static void finish_open(struct fs *fs, struct parked *p, int err, const struct b
 	}
 	if (is_key_writer(h)) {
 		unpark(fs, p);
-		fs_refuse_handle(req, err == -ESTALE ? -EIO : err, h, "%s",
-				 why && *why->text ? why->text : "the value cannot be stored now");
+		fs_refuse_handle(
+			req, err == -ESTALE ? -EIO : err, h, "%s",
+			err == -EEXIST ? "the key has a value, or another open file is creating one"
+			: why && *why->text ? why->text
+					    : "the value cannot be stored now");
 		handle_free(fs, h);
 		return;
 	}

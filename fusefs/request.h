@@ -42,7 +42,7 @@ enum fs_op {
 	FS_LOOKUP, /* -> value is the node, attr */
 	FS_MKDIR,  /* mode -> the same */
 	FS_MKNOD,  /* likewise */
-	FS_CREATE,
+	FS_CREATE, /* flags -> as for FS_MKNOD and FS_OPEN, which it becomes: fs_req.created */
 	FS_LINK,   /* a hard or symbolic one */
 	FS_RENAME, /* new_dir, new_name, flags */
 	FS_RMDIR,
@@ -187,6 +187,7 @@ struct fs_req {
 	struct fs_transport *transport;
 	struct fs_who caller; /* in.who, unless this attempt acts for a held line's writer */
 	struct fs_attempts attempts;
+	uint64_t created; /* the node of an FS_CREATE that has become an FS_OPEN, or 0 */
 	bool is_interrupted, is_answered;
 	bool is_intercepted; /* this attempt's reply goes to the file's interceptor */
 

@@ -11,6 +11,19 @@ static struct iovec iov_of(const void *data, size_t len)
 	return (struct iovec){ (void *)(uintptr_t)data, len };
 }
 
+/* The reply to CREATE has the entry, followed by the reply to the open. */
+static size_t put_created(struct fs_req *req, uint8_t ret[FS_WIRE_REPLY_MAX])
+{
+	struct where w;
+	struct stat st;
+
+	if (!node_find(req->fs, req->created, &w))
+		ASSERT(!"an open file holds its node");
+	fs_attr(req->fs, &w, req->caller.uid, &st);
+	return fs_wire_put_reply(FS_MKNOD, &(struct fs_reply){ .value = req->created, .attr = &st },
+				 ret);
+}
+
 static int on_reply(struct fs_req *req, const struct fs_reply *reply)
 {
 	struct kernel *k = CONTAINER_OF(req->transport, struct kernel, transport);
@@ -18,14 +31,18 @@ static int on_reply(struct fs_req *req, const struct fs_reply *reply)
 					.error = reply->err,
 					.unique = req->in.id };
 	struct iovec iov[4] = { iov_of(&head, sizeof(head)) };
-	uint8_t body[FS_WIRE_REPLY_MAX];
+	uint8_t body[2 * FS_WIRE_REPLY_MAX];
+	size_t len;
 
 	/* The kernel expects no reply to this request. */
 	if (req->in.op == FS_FORGET)
 		return 0;
+	if (reply->err && req->created)
+		node_forget(req->fs, req->created, 1);
 	if (reply->err)
 		return k->send(k, iov, 1);
-	iov[1] = iov_of(body, fs_wire_put_reply(req->in.op, reply, body));
+	len = req->created ? put_created(req, body) : 0;
+	iov[1] = iov_of(body, len + fs_wire_put_reply(req->in.op, reply, body + len));
 	iov[2] = iov_of(reply->data.text, reply->data.len);
 	iov[3] = iov_of(reply->more.text, reply->more.len);
 	head.len += (uint32_t)(iov[1].iov_len + iov[2].iov_len + iov[3].iov_len);

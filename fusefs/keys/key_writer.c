@@ -7,6 +7,9 @@
  * the value if it is known to be the last one, so that close() can wait for the record and report
  * a failure. Otherwise RELEASE stores it, and later reads wait for that request.
  *
+ * After O_EXCL, the file holds the key's claim (replication/part_claim.h) until its first record is
+ * committed. That record is conditional, because the claim can be lost.
+ *
  * The relay has a copy of the contents and of struct writer_state. A write names its position, so
  * replaying one is harmless.
  */
@@ -18,6 +21,7 @@
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/closer.h"
 #include "lib/base/fund.h"
+#include "lib/base/hash.h"
 #include "lib/base/log.h"
 #include "lib/base/utf8.h"
 #include "replication/part_claim.h"
@@ -35,6 +39,8 @@ struct writer_state {
 	bool has_writer_closed;
 	bool is_synchronous; /* O_SYNC or O_DSYNC */
 	bool is_unsaved;     /* the relay lacks some of the contents */
+	bool is_creating;    /* after O_EXCL, nothing has been stored yet */
+	bool has_created;    /* the last record was the first one after O_EXCL */
 	bool has_closed;     /* any descriptor */
 };
 
@@ -54,6 +60,8 @@ struct key_writer {
 	bool is_scattered; /* the contents are not just the writes since the last store, in order */
 	bool is_sealed;
 	struct json_progress json;
+	uint64_t claim; /* its ID, or 0 */
+	struct timer renewal;
 	/* While RELEASE waits for the record. */
 	struct list link; /* fs->closed_values */
 	uint64_t number;  /* fs->closed_value_cnt */
@@ -77,10 +85,59 @@ static void save(struct fs *fs, const struct handle *h)
 		relay_put_bytes(fs, h, &(struct iovec){ &w->s, sizeof(w->s) }, 1);
 }
 
+/* ---- Claims ---- */
+
+/* A failure only lets the claim expire. */
+static void tell_leader(struct key_writer *w, enum claim_op op)
+{
+	const struct claim_request q = { op, w->claim, w->h->key->key, w->fs->be.timers->now_ms };
+	struct be_why why;
+
+	if (!w->fs->ends && !w->h->topic->deleted)
+		part_claim(w->h->part, &q, NULL, &why);
+}
+
+static void renew_claim(struct timer *t)
+{
+	struct key_writer *w = CONTAINER_OF(t, struct key_writer, renewal);
+
+	tell_leader(w, CLAIM_RENEW);
+	timer_arm(w->fs->be.timers, t, w->fs->be.timers->now_ms + CLAIM_RENEW_MS);
+}
+
+static void drop_claim(struct key_writer *w)
+{
+	if (w->claim)
+		tell_leader(w, CLAIM_DROP);
+	w->claim = 0;
+	timer_cancel(&w->renewal);
+}
+
+/* The next process gets the same ID from the kernel's OPEN request. `unique` is 0 for a socket. */
+static uint64_t claim_id(const struct fs *fs, const struct handle *h, uint64_t unique)
+{
+	const uint64_t parts[] = { fs->keys.seed, unique ?: h->fh,
+				   unique ? 0 : (uint64_t)be_now_ms(fs->host) };
+
+	return hash_xxh3(parts, sizeof(parts)) % CLAIM_ID_MAX + 1;
+}
+
+void key_writer_resume_claim(struct handle *h, uint64_t claim)
+{
+	struct key_writer *w = writer_of(h);
+
+	w->s.is_creating = true;
+	w->claim = (claim - 1) % CLAIM_ID_MAX + 1;
+	renew_claim(&w->renewal);
+}
+
+/* ---- Failures ---- */
+
 /* Fails the request and the file. */
 static void fail(struct fs_req *req, struct handle *h, int err, const char *text)
 {
 	writer_of(h)->s.err = err;
+	drop_claim(writer_of(h));
 	save(req->fs, h);
 	fs_refuse_handle(req, err, h, "%s", *text ? text : "the value was rejected");
 }
@@ -107,6 +164,10 @@ void key_writer_discard(struct fs *fs, struct handle *h, const char *cause)
 	if (w->s.err)
 		return;
 	w->s.err = -ECONNABORTED;
+	/* A thin client that continues the file keeps its claim. */
+	if (!cause)
+		w->claim = 0;
+	drop_claim(w);
 	save(fs, h);
 	if (!cause || !w->s.is_dirty)
 		return;
@@ -362,6 +423,8 @@ static int store(struct fs *fs, struct handle *h, struct be_why *why)
 {
 	const struct record rec = contents_as_record(h);
 	struct key_writer *w = writer_of(h);
+	const bool creates = w->s.is_creating || (w->s.has_created && is_replay(fs, h));
+	const struct part_condition absent = { .writer = (uint32_t)h->fh, .is_by_key = true };
 	struct part_appended done;
 	int r;
 
@@ -370,10 +433,12 @@ static int store(struct fs *fs, struct handle *h, struct be_why *why)
 		return handle_is_gone(h) ? why_fail(why, -ESTALE, "the topic was deleted")
 					 : part_open_to_append(h->part, why);
 	r = check_contents(fs, h, why)
-		    ?: relay_append(fs, h->part, PART_RECORDS(&rec, 1), NULL, &done, why);
+		    ?: relay_append(fs, h->part, PART_RECORDS(&rec, 1), creates ? &absent : NULL,
+				    &done, why);
 	if (r)
 		return r;
-	w->s.is_dirty = false;
+	w->s.is_dirty = w->s.is_creating = false;
+	w->s.has_created = creates;
 	w->s.stored_by = relay_unique(fs, NULL);
 	w->is_scattered = true;
 	save(fs, h);
@@ -384,10 +449,18 @@ static int store(struct fs *fs, struct handle *h, struct be_why *why)
 static void store_and_wait(struct fs_req *req, struct handle *h, enum part_until until)
 {
 	struct fs *fs = req->fs;
-	struct parked *p = park(fs, req, PARK_SYNC, h);
 	struct be_why why = { 0 };
+	struct parked *p;
 	int r;
 
+	/* A retry would forget what the previous process has already done for this request. */
+	if (writer_of(h)->s.is_creating && !(fs->relay && fs->relay->again_cnt) &&
+	    !handle_is_gone(h) && !part_open_to_append(h->part, &why) &&
+	    part_key_prepare(h->part, h->key->key, 0) == -EAGAIN) {
+		fs_redo(req);
+		return;
+	}
+	p = park(fs, req, PARK_SYNC, h);
 	if (!p) {
 		key_writer_discard(fs, h, "too many requests are waiting");
 		return;
@@ -407,6 +480,7 @@ static void store_and_wait(struct fs_req *req, struct handle *h, enum part_until
 
 static void writer_synced(struct handle *h, int err)
 {
+	drop_claim(writer_of(h));
 	if (!err)
 		return;
 	writer_of(h)->s.err = err;
@@ -495,6 +569,8 @@ static bool is_complete(struct fs *fs, struct handle *h)
 /* Stores the value if no request can wait for it. */
 static int writer_drain(struct fs *fs, struct handle *h, struct be_why *why)
 {
+	if (is_complete(fs, h) && writer_of(h)->s.is_creating && h->part->replica)
+		key_writer_discard(fs, h, "the mount cannot wait for the leader");
 	return is_complete(fs, h) ? store(fs, h, why) : 0;
 }
 
@@ -574,6 +650,7 @@ static void writer_release(struct fs *fs, struct handle *h)
 
 	if (!w)
 		return;
+	drop_claim(w);
 	list_remove(&w->link);
 	buf_fini(&w->waits);
 	buf_fini(&w->contents);
@@ -602,6 +679,7 @@ static int writer_new(struct fs *fs, struct handle *h)
 		return -ENOMEM;
 	writer_of(h)->fs = fs;
 	writer_of(h)->h = h;
+	writer_of(h)->renewal.fire = renew_claim;
 	list_init(&writer_of(h)->link);
 	h->mode = READ_NEW_VALUE;
 	h->part = key_dir_part(h->key, h->topic);
@@ -614,7 +692,8 @@ static int writer_open(struct fs *fs, struct handle *h, const struct where *w, s
 	h->opener = handle_tgid(h, c->pid);
 	if (writer_new(fs, h))
 		return -ENOMEM;
-	writer_of(h)->s.is_dirty = fs->request->in.flags & O_TRUNC;
+	writer_of(h)->s.is_dirty = fs->request->in.flags & (O_TRUNC | O_EXCL);
+	writer_of(h)->s.is_creating = fs->request->in.flags & O_EXCL;
 	/* key_writer_admit() reports any other error of the log. */
 	return part_open(h->part, why) == -EAGAIN ? -EAGAIN : 0;
 }
@@ -623,12 +702,26 @@ int key_writer_admit(struct fs_req *req, struct handle *h, struct completion *to
 		     struct be_why *why)
 {
 	const struct thin_request *thin = caller_thin_mount(req->caller.pid);
-	const struct claim_request q = { .op = CLAIM_CHECK };
+	struct claim_request q = { .op = CLAIM_CHECK };
+	struct key_writer *w = writer_of(h);
 
 	/* The file was admitted on an earlier connection. */
 	if (thin && thin->op == THIN_REOPEN)
 		return 0;
+	if (w->s.is_creating) {
+		w->claim = claim_id(w->fs, h, relay_unique(w->fs, NULL));
+		q = (struct claim_request){ CLAIM_TAKE, w->claim, h->key->key,
+					    w->fs->be.timers->now_ms };
+	}
 	return part_open_to_append(h->part, why) ?: part_claim(h->part, &q, token, why);
+}
+
+static void writer_opened(struct fs *fs, const struct handle *h)
+{
+	if (writer_of(h)->claim)
+		timer_arm(fs->be.timers, &writer_of(h)->renewal,
+			  fs->be.timers->now_ms + CLAIM_RENEW_MS);
+	save(fs, h);
 }
 
 static int writer_restore(struct fs *fs, struct handle *h, const struct saved_file *saved)
@@ -641,6 +734,8 @@ static int writer_restore(struct fs *fs, struct handle *h, const struct saved_fi
 		return -ENOMEM;
 	w = writer_of(h);
 	memcpy(&w->s, saved->bytes.data, sizeof(w->s));
+	if (w->s.is_creating && !w->s.err)
+		key_writer_resume_claim(h, claim_id(fs, h, saved->record->unique));
 	h->opener = saved->opener.tgid;
 	h->node->value.size = w->s.len;
 	h->node->value_end = saved->record->line_cnt;
@@ -664,7 +759,7 @@ const struct file_ops key_writer_ops = {
 	.write = writer_write,
 	.fsync = writer_fsync,
 	.synced = writer_synced,
-	.save = save,
+	.save = writer_opened,
 	.restore = writer_restore,
 };
 
@@ -677,6 +772,7 @@ struct key_writer_progress key_writer_progress(const struct handle *h)
 		w->s.err || h->marks.is_unhandled || (w->s.is_dirty && w->is_scattered);
 
 	return (struct key_writer_progress){ .held_len = w->s.is_dirty && !is_lost ? w->s.len : 0,
+					     .claim = w->s.is_creating ? w->claim : 0,
 					     .is_lost = is_lost,
 					     .is_sealed = w->is_sealed || w->is_scattered };
 }

@@ -32,6 +32,7 @@ void key_writer_discard(struct fs *fs, struct handle *h, const char *cause);
 /* The state that lets a thin mount continue the file on a new connection (socket/thin_state.c). */
 struct key_writer_progress {
 	size_t held_len; /* the bytes that it must write again */
+	uint64_t claim;	 /* of a creation with O_EXCL that has not stored yet, or 0 */
 	bool is_lost;	 /* it cannot */
 	bool is_sealed;	 /* the file has bytes that it no longer holds, but none is unstored */
 };
@@ -39,6 +40,8 @@ struct key_writer_progress {
 struct key_writer_progress key_writer_progress(const struct handle *h);
 /* Continues a file that was sealed. It can be synced and closed, but not changed. */
 void key_writer_seal(struct handle *h);
+/* Continues a creation with O_EXCL. */
+void key_writer_resume_claim(struct handle *h, uint64_t claim);
 
 /* Handles the UNLINK of a value in this directory, by appending a tombstone. */
 void key_value_unlink(struct fs_req *req, const struct where *dir, const char *name);

@@ -443,7 +443,7 @@ static void put_open(struct fs *fs, const struct handle *h, const struct fuse_in
 	PRE(!f->fh);
 	fs->relay->m->file_top = MAX(fs->relay->m->file_top, (uint32_t)h->fh + 1);
 	f->unique = in->unique;
-	f->nodeid = in->nodeid;
+	f->nodeid = in->opcode == FUSE_CREATE ? node_id(h->node) : in->nodeid;
 	f->topic = h->topic ? h->topic->serial : 0;
 	f->group = h->group ? h->group->serial : 0;
 	f->frontier = f->line_cnt = 0;

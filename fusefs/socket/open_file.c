@@ -327,7 +327,7 @@ static void on_opened(struct client *c)
 	c->is_open = true;
 	c->fh = c->value;
 	c->is_seekable = !(c->open_flags & FS_OPEN_STREAM);
-	c->flags &= ~(uint32_t)O_TRUNC;
+	c->flags &= ~(uint32_t)(O_TRUNC | O_EXCL);
 	c->is_notified = false;
 	roaming_file_on_open(c);
 	if (c->thin && thin_state_on_open(c))
@@ -369,6 +369,8 @@ void open_file_open(struct client *c)
 		return;
 	}
 	c->flags = c->q.flags & O_PATH ? O_PATH : c->q.flags & OPEN_FLAGS;
+	if ((c->q.flags & (O_CREAT | O_PATH)) == O_CREAT)
+		c->flags |= c->q.flags & O_EXCL;
 	c->pos = c->fh = 0;
 	if (!(c->flags & O_PATH) && !S_ISDIR(c->node.attr.st_mode)) {
 		ask_open(c);

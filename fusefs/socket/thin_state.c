@@ -5,7 +5,7 @@
  *	reader:    see reader_resume.c
  *	appender:  u64 lines, u64 skipped lines, u64 conditional offsets, u8 appender_flag
  *	producer:  u64 session
- *	value:     u8 whether it is sealed (keys/key_writer.h)
+ *	value:     u8 whether it is sealed (keys/key_writer.h), and a u64 claim if it has one
  *
  * The state is not trusted. It is applied to a file that has passed all checks of an ordinary open.
  */
@@ -139,6 +139,8 @@ static bool put_state(struct fs *fs, const struct handle *h, struct buf *out,
 		buf_put_le64(out, hand_over(fs, h).session);
 	if (kind == STATE_VALUE)
 		buf_put_u8(out, key_writer_progress(h).is_sealed);
+	if (kind == STATE_VALUE && key_writer_progress(h).claim)
+		buf_put_le64(out, key_writer_progress(h).claim);
 	if (kind == STATE_APPENDER) {
 		buf_put_le64(out, producer_of(h)->line_cnt);
 		buf_put_le64(out, producer_of(h)->left_cnt);
@@ -393,6 +395,8 @@ static int take_state(struct client *c, struct handle *h)
 		r = take_appender(h, &state);
 	else if (kind == STATE_VALUE && cur_get_u8(&state))
 		key_writer_seal(h);
+	else if (kind == STATE_VALUE && cur_left(&state) == sizeof(uint64_t))
+		key_writer_resume_claim(h, cur_get_le64(&state));
 	return !r && (state.err || cur_left(&state)) ? -EBADMSG : r;
 }
 
