@@ -8,6 +8,7 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/keys/key_feed.h"
+#include "fusefs/keys/key_files.h"
 #include "fusefs/keys/key_writer.h"
 #include "fusefs/ops.h"
 #include "fusefs/permission/permission.h"
@@ -642,6 +643,8 @@ void op_lock(struct fs_req *req, struct handle *h)
 	}
 	if (req->in.op == FS_GETLK)
 		find_lock(req, &want);
+	else if (want.kind == LOCK_KIND_EXCLUSIVE && key_denies_locks(req->fs, h))
+		fs_refuse_handle(req, -ENOLCK, h, KEY_LOCK_TEXT);
 	else if (want.space == LOCK_SPACE_POSIX && want.kind != LOCK_KIND_NONE &&
 		 handle_own_lock(h, want.owner))
 		fs_reply_err(req, -ENOLCK);

@@ -10,6 +10,9 @@
 
 #define KEY_NO_INDEX_TEXT "this topic has no key index: create it with key.index=true"
 #define KEY_DELETE_TEXT "; to delete a key's value, remove keys/KEY/value"
+#define KEY_LOCK_TEXT                                                                              \
+	"a lock would not exclude the other mounts of this cluster: create the value with "        \
+	"O_EXCL, or append to keys/KEY/all@OFFSET"
 #define KEY_FILES_TEXT                                                                             \
 	"to write a key, replace keys/KEY/value, append to keys/KEY/all, or append to "            \
 	"keys/KEY/all@OFFSET for a conditional write"
@@ -33,6 +36,12 @@ static inline bool key_is_value_name(const struct where *dir, const char *name)
 static inline bool where_is_value(const struct where *w)
 {
 	return w->kind == NODE_DATA && w->node->view.what == VIEW_VALUE;
+}
+
+/* Whether an exclusive lock on the file fails. */
+static inline bool key_denies_locks(const struct fs *fs, const struct handle *h)
+{
+	return h->key && fs->remote;
 }
 
 /* Fails if the index was turned off, or the key has moved, since the file was opened. */

@@ -209,6 +209,7 @@ static void describe(struct client *c, struct handle *h, struct thin_response *a
 		    (f->is_torn ? THIN_IS_TORN : 0) | (f->has_ended ? THIN_HAS_ENDED : 0);
 	a->traits |= (kind_of(h) == STATE_APPENDER ? THIN_APPENDS : 0) |
 		     (is_key_writer(h) ? THIN_REPLACES : 0) |
+		     (key_denies_locks(c->fs, h) ? THIN_DENIES_LOCKS : 0) |
 		     (handle_is_gone(h) ? THIN_IS_GONE : 0) |
 		     (stream_is_bytewise(h) ? THIN_IS_BYTEWISE : 0) |
 		     (h->marks.fails_close ? THIN_FAILS_CLOSE : 0) |

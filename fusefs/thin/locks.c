@@ -1,6 +1,7 @@
-/* flock() and fcntl() locks, which apply within this mount. Their key is the file's st_ino. */
+/* flock() and fcntl() locks, which apply within this mount. Their key is tm_file.ino. */
 #include "fusefs/thin/thin_impl.h"
 
+#include "fusefs/keys/key_files.h"
 #include "fusefs/lock.h"
 
 #include <sys/file.h>
@@ -38,13 +39,15 @@ static void on_interrupt(fuse_req_t req, void *data)
 	tm_of(req)->has_interrupted_lock = true;
 }
 
-static void set(fuse_req_t req, const struct lock *want, bool may_wait)
+static void set(fuse_req_t req, const struct tm_file *f, const struct lock *want, bool may_wait)
 {
 	struct thin_mount *m = tm_of(req);
 	uint64_t ticket;
 	int r;
 
-	if (!may_wait || want->kind == LOCK_KIND_NONE) {
+	if (want->kind == LOCK_KIND_EXCLUSIVE && f->traits & THIN_DENIES_LOCKS) {
+		tm_refuse(req, f->path, -ENOLCK, KEY_LOCK_TEXT);
+	} else if (!may_wait || want->kind == LOCK_KIND_NONE) {
 		fuse_reply_err(req, -lock_set(m->locks, want));
 	} else if (slots_add(&m->lock_waits, req, &ticket)) {
 		fuse_reply_err(req, ENOLCK);
@@ -126,7 +129,7 @@ static void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 			return;
 		}
 	}
-	set(req, &want, sleep);
+	set(req, f, &want, sleep);
 }
 
 static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
@@ -137,7 +140,7 @@ static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 	if (!f)
 		return;
 	want = lock_from_flock(lock_on(req, f, f->fh), op);
-	set(req, &want, !(op & LOCK_NB));
+	set(req, f, &want, !(op & LOCK_NB));
 }
 
 void tm_locks_set_ops(struct fuse_lowlevel_ops *ops)

@@ -143,6 +143,7 @@ enum thin_trait {
 	/* A key's new value. A write has no effect before a sync or a close, so it can be repeated
 	 * on a new connection. After a write that has failed, the file must not be stored. */
 	THIN_REPLACES = 1 << 11,
+	THIN_DENIES_LOCKS = 1 << 12, /* an exclusive lock fails with ENOLCK */
 };
 
 /* How an open file continues if its connection ends after this response. Any later response can
