@@ -774,13 +774,20 @@ struct key_writer_progress key_writer_progress(const struct handle *h)
 	return (struct key_writer_progress){ .held_len = w->s.is_dirty && !is_lost ? w->s.len : 0,
 					     .claim = w->s.is_creating ? w->claim : 0,
 					     .is_lost = is_lost,
+					     .is_dirty = w->s.is_dirty,
 					     .is_sealed = w->is_sealed || w->is_scattered };
+}
+
+void key_writer_resume(struct handle *h, bool is_dirty)
+{
+	/* The earlier connection may have seen the last FLUSH. */
+	writer_of(h)->s.has_closed = true;
+	writer_of(h)->s.is_dirty = is_dirty;
 }
 
 void key_writer_seal(struct handle *h)
 {
 	writer_of(h)->is_sealed = true;
-	writer_of(h)->s.is_dirty = false;
 }
 
 /* ---- Removing ---- */

@@ -34,10 +34,13 @@ struct key_writer_progress {
 	size_t held_len; /* the bytes that it must write again */
 	uint64_t claim;	 /* of a creation with O_EXCL that has not stored yet, or 0 */
 	bool is_lost;	 /* it cannot */
+	bool is_dirty;	 /* a close would store the value, which may be empty */
 	bool is_sealed;	 /* the file has bytes that it no longer holds, but none is unstored */
 };
 
 struct key_writer_progress key_writer_progress(const struct handle *h);
+/* Continues a file that has been reopened, before its bytes are written again. */
+void key_writer_resume(struct handle *h, bool is_dirty);
 /* Continues a file that was sealed. It can be synced and closed, but not changed. */
 void key_writer_seal(struct handle *h);
 /* Continues a creation with O_EXCL. */

@@ -7,6 +7,8 @@
  *	producer:  u64 session
  *	value:     u8 whether it is sealed (keys/key_writer.h), and a u64 claim if it has one
  *
+ * The frontier of a value is 1 if a close would store it, and otherwise 0.
+ *
  * The state is not trusted. It is applied to a file that has passed all checks of an ordinary open.
  */
 #include "fusefs/socket/service_impl.h"
@@ -137,8 +139,10 @@ static bool put_state(struct fs *fs, const struct handle *h, struct buf *out,
 	*ret_frontier = kind == STATE_PRODUCER ? hand_over(fs, h).next : h->frontier;
 	if (kind == STATE_PRODUCER)
 		buf_put_le64(out, hand_over(fs, h).session);
-	if (kind == STATE_VALUE)
+	if (kind == STATE_VALUE) {
 		buf_put_u8(out, key_writer_progress(h).is_sealed);
+		*ret_frontier = key_writer_progress(h).is_dirty;
+	}
 	if (kind == STATE_VALUE && key_writer_progress(h).claim)
 		buf_put_le64(out, key_writer_progress(h).claim);
 	if (kind == STATE_APPENDER) {
@@ -398,7 +402,11 @@ static int take_state(struct client *c, struct handle *h)
 		key_writer_seal(h);
 	else if (kind == STATE_VALUE && cur_left(&state) == sizeof(uint64_t))
 		key_writer_resume_claim(h, cur_get_le64(&state));
-	return !r && (state.err || cur_left(&state)) ? -EBADMSG : r;
+	if (!r && (state.err || cur_left(&state)))
+		return -EBADMSG;
+	if (kind == STATE_VALUE)
+		key_writer_resume(h, c->q.pos);
+	return r;
 }
 
 int thin_state_on_open(struct client *c)

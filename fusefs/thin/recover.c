@@ -258,6 +258,12 @@ static void on_loss(struct tm_channel *ch)
 	tm_channel_set_resuming(ch, f->roaming.is_held && !tm_file_is_over(f));
 }
 
+/* Whether a close would store something. That can be an empty value. */
+static bool has_unstored(const struct tm_file *f)
+{
+	return f->held.len || (f->traits & THIN_REPLACES && f->frontier);
+}
+
 /* The writes of a member end with it, or with its state. Any other change can apply the held bytes,
  * except that a flush never ends a record. */
 static bool may_repeat(const struct tm_call *c)
@@ -268,7 +274,7 @@ static bool may_repeat(const struct tm_call *c)
 	    (c->q.op == THIN_FLUSH && f->traits & THIN_APPENDS) ||
 	    (c->q.base.op == FILES_WRITE && f->traits & THIN_REPLACES))
 		return true;
-	return c->q.base.op != FILES_WRITE && !f->held.len && f->recovery != THIN_LOST;
+	return c->q.base.op != FILES_WRITE && !has_unstored(f) && f->recovery != THIN_LOST;
 }
 
 static bool ends_record(const struct tm_file *f, struct word data)
@@ -293,7 +299,7 @@ static void on_failure(struct tm_call *c, int err)
 	}
 	/* No broker has learned that this process was killed, so the last close would apply its
 	 * line. */
-	if (c->q.op == THIN_FLUSH && f->held.len &&
+	if (c->q.op == THIN_FLUSH && has_unstored(f) &&
 	    (c->req ? session_close_kind(fuse_req_ctx(c->req)->pid, 0) : c->q.caller.close) ==
 		    SESSION_CLOSE_KILLED)
 		f->is_broken = true;
@@ -353,7 +359,7 @@ static bool repeats_doubtful(struct tm_file *f, struct word data)
 
 static bool answer_flush(const struct tm_file *f, const struct tm_call *c, struct thin_response *a)
 {
-	if (!f->channel->must_reopen || f->held.len)
+	if (!f->channel->must_reopen || has_unstored(f))
 		return false;
 	if (f->traits & THIN_FAILS_CLOSE)
 		return refuse(a, -EBADMSG, "an earlier line of this open file was rejected");
@@ -374,7 +380,7 @@ static bool answer(struct tm_call *c, struct thin_response *a)
 		if (c->q.op == THIN_POLL || (op == FILES_READ && f->traits & THIN_HAS_ENDED))
 			return true;
 		if (f->traits & THIN_IS_GONE)
-			return (c->q.op == THIN_FLUSH && !f->held.len) ||
+			return (c->q.op == THIN_FLUSH && !has_unstored(f)) ||
 			       refuse(a, -ESTALE, DELETED_TEXT);
 		return refuse(a, -ECONNABORTED,
 			      "the connection to the broker was lost, and this open file cannot "
@@ -386,7 +392,7 @@ static bool answer(struct tm_call *c, struct thin_response *a)
 	if (op == FILES_CLOSE && tm_channel_is_resuming(ch))
 		return false;
 	if (op == FILES_CLOSE)
-		return ch->must_reopen && !f->held.len;
+		return ch->must_reopen && !has_unstored(f);
 	if (op == FILES_FSYNC && c->q.op == THIN_BASIC && f->owes_sync_error) {
 		f->owes_sync_error = false;
 		return refuse(a, -EHOSTUNREACH, UNCONFIRMED_TEXT);
