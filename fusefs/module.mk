@@ -57,7 +57,7 @@ fusefs/read_CHECKS := retention_hole \
 # The files below topics/TOPIC/keys/ in the mount.
 FOLDERS += fusefs/keys
 fusefs/keys_SRC := key_dir.c key_feed.c key_list.c key_merge.c key_names.c key_prefix.c \
-	key_value.c key_writer.c
+	key_syntax.c key_value.c key_writer.c
 fusefs/keys_USES := $(fusefs_BELOW) replication/part_keys.h replication/part_claim.h \
 	lib/protocol/key_position.h fusefs
 fusefs/keys_CHECKS := key_*

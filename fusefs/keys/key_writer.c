@@ -18,6 +18,7 @@
 #include "daemon/core/backend/backend_topics.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/keys/key_files.h"
+#include "fusefs/keys/key_syntax.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/closer.h"
 #include "lib/base/fund.h"
@@ -45,12 +46,6 @@ struct writer_state {
 };
 
 static_assert(sizeof(struct writer_state) == 40, "the layout of RELAY_VERSION");
-
-/* How far consecutive writes have got in a JSON text. */
-struct json_progress {
-	uint64_t pos, depth;
-	bool has_begun, has_ended, is_in_string, is_escaped;
-};
 
 struct key_writer {
 	struct fs *fs;
@@ -209,48 +204,6 @@ static int check_text(const struct handle *h, struct word w, struct be_why *why)
 			"newline: write binary data to value.msg");
 }
 
-/* Drops the bytes at both ends that may belong to a character of another write. */
-static struct word whole_characters(const struct file_write *wr)
-{
-	const uint8_t *data = (const uint8_t *)wr->data;
-	size_t start = 0, end = wr->len;
-
-	while (wr->off && start < MIN(end, (size_t)3) && (data[start] & 0xc0) == 0x80)
-		start++;
-	for (size_t len = 1; len <= MIN(wr->len - start, (size_t)3); len++) {
-		const uint8_t c = data[wr->len - len];
-
-		if ((c & 0xc0) == 0x80)
-			continue;
-		if (c >= 0xc2 && c <= 0xf4 && len < (c < 0xe0 ? 2U : c < 0xf0 ? 3U : 4U))
-			end -= len;
-		break;
-	}
-	return (struct word){ wr->data + start, end - start };
-}
-
-/* Returns true if no further bytes could make an invalid text valid. */
-static bool ends_json(struct json_progress *j, char c)
-{
-	const bool was_escaped = j->is_escaped;
-
-	if (j->is_in_string) {
-		j->is_escaped = !was_escaped && c == '\\';
-		j->is_in_string = was_escaped || c != '"';
-		return !j->is_in_string && !j->depth;
-	}
-	if (c == ' ' || c == '\t' || c == '\r' || c == '\n')
-		return j->has_begun && !j->depth && !j->has_ended;
-	j->has_begun = true;
-	if (j->has_ended)
-		return true;
-	if (c == '}' || c == ']')
-		return !j->depth || !--j->depth;
-	j->depth += c == '{' || c == '[';
-	j->is_in_string = c == '"';
-	return !j->depth && !j->is_in_string && !strchr("+-.0123456789Etruefalsn", c);
-}
-
 /* Validates a JSON text once it is complete. A packed value does not show its end. */
 static int check_schema(const struct handle *h, const struct file_write *wr, struct be_why *why)
 {
@@ -263,7 +216,7 @@ static int check_schema(const struct handle *h, const struct file_write *wr, str
 		return 0;
 	w->json.pos += wr->len;
 	for (size_t i = 0; i < wr->len && !is_due; i++)
-		is_due = ends_json(&w->json, wr->data[i]);
+		is_due = key_syntax_ends_json(&w->json, wr->data[i]);
 	w->json.has_ended |= is_due;
 	return is_due ? batch_check_value(h->topic, &rec, why) : 0;
 }
@@ -271,7 +224,9 @@ static int check_schema(const struct handle *h, const struct file_write *wr, str
 /* Shells ignore close(), so a write fails if it shows that the value cannot be stored. */
 static int check_write(const struct handle *h, const struct file_write *wr, struct be_why *why)
 {
-	return check_text(h, whole_characters(wr), why) ?: check_schema(h, wr, why) ?: part_check(h->part, why);
+	const struct word text = key_syntax_trim((struct word){ wr->data, wr->len }, !wr->off);
+
+	return check_text(h, text, why) ?: check_schema(h, wr, why) ?: part_check(h->part, why);
 }
 
 /* ---- Changing the contents ---- */
@@ -404,11 +359,14 @@ static int check_record(const struct fs *fs, struct be_partition *p, const struc
 
 static int check_contents(const struct fs *fs, const struct handle *h, struct be_why *why)
 {
+	const struct word contents = word_of_buf(&writer_of(h)->contents);
 	const struct record rec = contents_as_record(h);
 
 	if (handle_is_gone(h))
 		return why_fail(why, -ESTALE, "the topic was deleted");
-	return key_check_open_file(h, why) ?: check_text(h, word_of_buf(&writer_of(h)->contents), why) ?: check_record(fs, h->part, &rec, why);
+	return key_check_open_file(h, why)
+		       ?: check_text(h, contents, why)
+		       ?: check_record(fs, h->part, &rec, why);
 }
 
 /* Whether the previous process has appended the record for the request that is being replayed. */
