@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
 # flags: follower remote thin
-# keys/KEY/value is replaced by a whole file or not at all, and rm appends a tombstone.
+# keys/KEY/value is replaced by a whole file or not at all, and rm appends a tombstone. A call fails
+# as soon as it is known that the value cannot be stored.
+import fcntl
 import random
+import resource
 
 from t import *
 
 REPLACE = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
+CREATE = os.O_WRONLY | os.O_CREAT | os.O_EXCL
 LIMIT = 3000000
 IMAGE = random.Random(1).randbytes(LIMIT - 100) + b"\n"
 
@@ -58,14 +62,15 @@ def check_sync():
     assert_eq(["one", "One two"], history("s"))
 
 
-def write_and_die(path):
-    os.write(os.open(path, REPLACE), b"part")
+def write_and_die(path, flags=REPLACE):
+    os.write(os.open(path, flags), b"part")
     os.kill(os.getpid(), signal.SIGKILL)
 
 
 def check_nothing_stored():
     path = topic("t/keys/k/value")
-    run("echo old > t/keys/k/value; : > t/keys/k/value; touch t/keys/none/value")
+    run("echo old > t/keys/k/value; touch t/keys/k/value t/keys/none/value")
+    run("bash -c 'exec > t/keys/k/value; kill -9 $$' || /bin/false > t/keys/k/value || true")
     Child(write_and_die, path).wait()
     wait_until(lambda: errors_lines("keys/k/value: the new value .4 bytes. is discarded"))
     run("{ echo part; bash -c 'echo more; kill -9 $$'; true; } > t/keys/k/value", status=None)
@@ -76,12 +81,105 @@ def check_nothing_stored():
         assert_errno("EMSGSIZE", call)
     # Only the close finds that the last byte is no newline.
     fd = os.open(path, REPLACE)
-    os.pwrite(fd, b"x", LIMIT - 1)
+    assert_eq(LIMIT, os.write(fd, b"x" * LIMIT))
     assert_errno("EMSGSIZE", os.close, fd)
     for name, flags in ("", os.O_WRONLY), ("", os.O_WRONLY | os.O_APPEND), (".json", REPLACE):
         assert_errno("EPERM", os.open, path + name, flags)
     assert_errno("EPERM", os.truncate, path, 1)
     assert_eq((["old"], []), (history("k"), history("none")))
+
+
+def check_empty():
+    for number, script in enumerate((": > $f", "cp /dev/null $f", "cat missing > $f || true")):
+        for cnt in 1, 2:
+            run(script, env={"f": f"t/keys/e{number}/value"})
+            assert_eq([""] * cnt, history(f"e{number}"), script)
+    os.close(os.open(topic("t/keys/e/value"), CREATE))
+    assert_eq([""], history("e"))
+
+
+def check_exclusive():
+    path = topic("t/keys/x/value")
+    Child(write_and_die, path, CREATE).wait()
+    wait_until(lambda: errors_lines("keys/x/value: the new value .4 bytes. is discarded"))
+    with opened(path, CREATE | os.O_TRUNC) as fd:
+        for name in path, path + ".msg":
+            assert_errno("EEXIST", os.open, name, CREATE)
+        assert_eq([], history("x"))
+        os.write(fd, b"one")
+        os.fsync(fd)
+        os.write(fd, b" two")
+    assert_errno("EEXIST", os.open, path, CREATE)
+    run("rm t/keys/x/value; set -C; echo again > t/keys/x/value")
+    assert_eq(["one", "one two", None, "again"], history("x"))
+    # A creator never overwrites a value. The key is the empty one.
+    fd = os.open(topic("t/keys/%/value"), CREATE)
+    os.write(fd, b"late")
+    run("echo early > t/keys/%/value")
+    assert_errno("EEXIST", os.close, fd)
+    assert_eq(["early"], history("%"))
+
+
+def check_locks():
+    path = topic("t/keys/x/value")
+    with opened(path, os.O_RDONLY) as old:
+        run("echo newer > t/keys/x/value")
+        with opened(path, os.O_RDONLY) as new:
+            fcntl.flock(old, fcntl.LOCK_SH)
+            is_cluster = read("../cluster/brokers").count(b"\n") > 1
+            assert_errno("ENOLCK" if is_cluster else "EAGAIN", fcntl.flock, new,
+                         fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
+def check_read_after_close():
+    """The broker does not search this many descriptors for a duplicate."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
+    with contextlib.ExitStack() as stack:
+        for _ in range(1100):
+            stack.enter_context(opened("/dev/null", os.O_RDONLY))
+        for number in range(6):
+            with opened(topic("t/keys/many/value"), REPLACE) as fd:
+                os.write(fd, b"%d" % number)
+            assert read("t/keys/many/" + ("value", "all")[number % 2]).endswith(b"%d\n" % number)
+
+
+def check_text():
+    path = topic("t/keys/text/value")
+    run("echo 'é€😀' | dd bs=1 status=none of=t/keys/text/value")
+    for binary in b"a\0b\n", b"\x89PNG", b"a\xff":
+        fd = os.open(path, REPLACE)
+        assert_errno("EINVAL", os.write, fd, binary)
+        assert_errno("EINVAL", os.close, fd)
+    fd = os.open(path, REPLACE)
+    os.write(fd, b"a\xc3")
+    assert_errno("EINVAL", os.close, fd)
+    assert errors_lines("keys/text/value: .*value.msg")
+    assert_eq(["é€😀"], history("text"))
+
+
+def check_schema():
+    run("""mkdir ../schemas/s; echo '{"type":"object","required":["id"]}' > ../schemas/s/1.json""")
+    make_topic("s", 1, "key.index=true", "schema=s")
+    for script in "echo {}", "echo 5", "printf word", r"printf '{\n}\n'", """echo '{"id":1} 2'""":
+        run(script + " > s/keys/k/value", status=1)
+    run(r"""printf '{"a":"}\\"",\n"id":\n[1]}\n\n' | dd bs=1 status=none of=s/keys/k/value""")
+    assert_eq(1, len(records("s/keys/k/all.json")))
+
+
+def check_tail():
+    path, out = topic("t/keys/tail/value"), CASE_DIR + "/tail"
+    run("echo one > t/keys/tail/value")
+    with open(out, "w+b") as f, opened(path, os.O_RDONLY) as old:
+        ino = os.fstat(old).st_ino
+        assert_eq(ino, os.stat(path).st_ino)
+        with subprocess.Popen(["tail", "-s", "0.02", "-F", path], stdout=f) as tail:
+            try:
+                wait_until(lambda: os.pread(f.fileno(), 99, 0) == b"one\n")
+                run("echo two > t/keys/tail/value")
+                wait_until(lambda: os.pread(f.fileno(), 99, 0) == b"one\ntwo\n")
+            finally:
+                tail.kill()
+        assert ino == os.fstat(old).st_ino != os.stat(path).st_ino
 
 
 def check_removal():
@@ -93,7 +191,8 @@ def check_removal():
 
 
 def check_reload():
-    with (opened(topic("t/keys/r/value.msg"), REPLACE) as large,
+    with (opened(topic("t/keys/r/value.msg"), CREATE) as large,
+          opened(topic("t/keys/emptied/value"), REPLACE),
           opened(topic("t/keys/synced/value"), REPLACE) as synced):
         os.write(synced, b"once")
         os.fsync(synced)
@@ -102,7 +201,7 @@ def check_reload():
             run(TOPICFS, "reload", DATA if IS_THIN else MNT, cwd="/")
         assert_eq([], history("r"))
     assert IMAGE == read("t/keys/r/value.msg")
-    assert_eq(["once"], history("synced"))
+    assert_eq((["once"], [""]), (history("synced"), history("emptied")))
 
 
 with Broker():
@@ -111,5 +210,12 @@ with Broker():
     check_copies()
     check_sync()
     check_nothing_stored()
+    check_empty()
+    check_exclusive()
+    check_locks()
+    check_read_after_close()
+    check_text()
+    check_schema()
+    check_tail()
     check_removal()
     check_reload()
