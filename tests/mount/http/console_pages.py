@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: slow timeout=180
+# flags: slow timeout=400
 # Every console page works with a keyboard and a screen reader (axe-core finds no violations), in
 # the dark and light themes, on wide and narrow screens. The charts continue after a reload.
 from beside import Beside

@@ -76,7 +76,8 @@ def schemas():
 
 
 # Most of these operations wait for a sync, which takes no time in memory.
-need_root()
+if os.geteuid():
+    skip("needs root")
 os.mkdir(DATA)
 run("mount", "-t", "tmpfs", "-o", "mode=700", "none", DATA, cwd="/")
 with Broker("--set", "trash.retention.ms=0") as broker:
