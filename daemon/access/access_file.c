@@ -1,5 +1,7 @@
 #include "daemon/access/access_file.h"
 #include "daemon/access/quota_file.h"
+#include "daemon/core/backend/backend_lines.h"
+#include "lib/base/line_start.h"
 #include "lib/base/word_parse.h"
 
 #include "lib/base/anonymous.h"
@@ -27,7 +29,8 @@ void access_adopt_account(struct access_draft *d, const char *name)
 	uint32_t broker_uid = host_cluster_object(d->host).uid;
 	int r;
 
-	if (access_user_name_fault(word_of(name)) || access_user_find(host_access(d->host), name))
+	if (d->is_trial || access_user_name_fault(word_of(name)) ||
+	    access_user_find(host_access(d->host), name))
 		return;
 	r = accounts_find(&d->accounts, name, &c.uid, &c.gid);
 	if (r && r != -ENOENT)
@@ -120,6 +123,30 @@ int be_access_write(struct host *host, unsigned table, uint32_t uid, struct word
 	if (!r)
 		r = access_propose(&d, token, why);
 	access_draft_fini(&d);
+	return r;
+}
+
+struct trial {
+	const struct access_file *file;
+	struct access_draft draft;
+};
+
+static int try_line(void *ctx, struct word line, char ret_message[SENTENCE_MAX])
+{
+	struct trial *t = ctx;
+
+	return parse_line(t->file, &t->draft, line, ret_message);
+}
+
+int be_access_check_start(struct host *host, unsigned table, struct word start, struct be_why *why)
+{
+	struct trial t = { files[table], { .host = host, .is_trial = true } };
+	struct line_grammar g = { .parse = try_line, .ctx = &t, .endings = t.file->endings };
+	int r;
+
+	buf_put_str(&g.words, t.file->words);
+	r = line_start_check(&g, start, why->text);
+	access_draft_fini(&t.draft);
 	return r;
 }
 

@@ -18,6 +18,7 @@ struct access_draft {
 	struct accounts accounts;
 	bool is_anonymous;     /* the changes come from a client that has not logged in */
 	bool protects_users;   /* see user_draft_add() */
+	bool is_trial;	       /* the lines are only checked */
 	unsigned password_cnt; /* passwords from which keys were derived */
 };
 
@@ -27,6 +28,7 @@ struct access_file {
 	int (*parse)(struct access_draft *d, struct word line, bool is_removal,
 		     char ret_message[SENTENCE_MAX]);
 	void (*print)(const struct access *a, struct buf *out);
+	const char *words, *endings; /* see struct line_grammar */
 };
 
 extern const struct access_file user_file, acl_file;

@@ -42,4 +42,12 @@ static void print(const struct access *a, struct buf *out)
 		acl_print(&rule, out);
 }
 
-const struct access_file acl_file = { .parse = parse, .print = print };
+const struct access_file acl_file = {
+	.parse = parse,
+	.print = print,
+	.words = "x|remove|allow|deny|User:x|NotGroup:1|all|read|write|create|delete|alter-configs|"
+		 "describe-configs|cluster-action|idempotent-write|topic|group|transactional-id|"
+		 "subject|kafka-cluster",
+	.endings =
+		"| x| topic x| cluster| all cluster| User:x all cluster| deny User:x all cluster",
+};

@@ -43,7 +43,14 @@ static void print(const struct access *a, struct buf *out)
 		quota_print(q, out);
 }
 
-const struct access_file quota_file = { .parse = parse, .print = print };
+const struct access_file quota_file = {
+	.parse = parse,
+	.print = print,
+	.words =
+		"x|1|1e9|remove|user=x|client-id=x|producer_byte_rate=1|consumer_byte_rate=1|"
+		"connections=1|partitions=1|transaction_bytes=1|groups=1|subjects=1|schema_bytes=1",
+	.endings = "| user=x| producer_byte_rate=1",
+};
 
 /* ---- The limiter ---- */
 

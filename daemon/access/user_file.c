@@ -84,7 +84,7 @@ static int parse(struct access_draft *d, struct word line, bool is_removal,
 	struct user_line l;
 	int r = user_line_parse(line, is_removal, &l, ret_message);
 
-	if (r)
+	if (r || d->is_trial)
 		return r;
 	if (l.password.len && d->password_cnt++ == PASSWORDS_MAX)
 		return sentence_fail(
@@ -107,4 +107,10 @@ static void print(const struct access *a, struct buf *out)
 		user_line_print(u, out);
 }
 
-const struct access_file user_file = { .parse = parse, .print = print };
+const struct access_file user_file = {
+	.parse = parse,
+	.print = print,
+	.words = "x|0|uid=0|uid=auto|gid=0|groups=0|password=x|credentials=password|SCRAM-SHA-256|"
+		 "SCRAM-SHA-512|token.new-label_|0123456789abcdef",
+	.endings = "|\"|=0123456789abcdef",
+};

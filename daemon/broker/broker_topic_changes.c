@@ -2,6 +2,8 @@
  * Turns the mount's requests to create, delete and change a topic into metadata commands.
  */
 #include "daemon/broker/broker.h"
+#include "daemon/core/backend/backend_lines.h"
+#include "raft/metadata/setting_start.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -86,6 +88,11 @@ int be_topic_config(struct host *host, struct be_topic *t, const struct be_calle
 	}
 	memcpy(cmd.topic_id, t->id, 16);
 	return host_check_schema(host, c, &cmd, why) ?: broker_propose(b, &cmd, token, why);
+}
+
+int be_config_check_start(bool is_of_group, struct word start, struct be_why *why)
+{
+	return setting_start_check(is_of_group ? &group_rules : &topic_rules, start, why->text);
 }
 
 int be_topic_perm(struct host *host, struct be_topic *t, const struct be_caller *c,

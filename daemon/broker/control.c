@@ -7,13 +7,16 @@
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/cluster_stop.h"
 #include "daemon/coordinators/transactions/transactions.h"
+#include "daemon/core/backend/backend_lines.h"
 #include "daemon/tiering/tiering.h"
 #include "fusefs/restart/relay.h"
 #include "lib/base/word_parse.h"
 
 #include "lib/base/log.h"
 #include "lib/base/name.h"
+#include "raft/metadata/setting_start.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -725,4 +728,84 @@ int be_cluster_control(struct host *host, const struct be_caller *caller, const 
 	free(c.trims);
 	buf_fini(&c.job.assigns);
 	return err;
+}
+
+/* ---- The start of a line ---- */
+
+static int try_set(void *ctx, struct word line, char ret_message[SENTENCE_MAX])
+{
+	char word[LINE_MAX_LEN + 1];
+
+	line = word_trim(line, WORD_SPACES);
+	snprintf(word, sizeof(word), "%.*s", (int)line.len, line.text);
+	return broker_settings_parse(word, ctx, ret_message);
+}
+
+static int check_set(struct word args, struct be_why *why)
+{
+	struct metadata_cmd unused = { 0 };
+	struct line_grammar g = { .parse = try_set, .ctx = &unused };
+
+	for (unsigned i = 0; i < OVERRIDE_CNT; i++) {
+		const struct setting s = override_setting(i);
+
+		setting_start_add(&g, &s, 1);
+	}
+	return line_start_check(&g, args, why->text);
+}
+
+/* Removes the first word, and the whitespace before it. */
+static struct word take_word(struct word *line)
+{
+	struct word w = { word_trim(*line, WORD_SPACES).text, 0 };
+	const char *end = line->text + line->len;
+
+	while (w.text + w.len < end && !isspace((unsigned char)w.text[w.len]))
+		w.len++;
+	*line = (struct word){ w.text + w.len, (size_t)(end - w.text) - w.len };
+	return w;
+}
+
+static int check_create(struct word args, struct be_why *why)
+{
+	const struct word name = take_word(&args);
+	char lines[LINE_START_MAX];
+
+	/* "." and ".." can still become valid names. */
+	if (name.len && topic_name_check_len(name.text, name.len) &&
+	    (args.len || name.len > 2 || word_trim(name, ".").len))
+		return sentence_refuse(why->text, "invalid topic name \"%.*s\"",
+				       (int)MIN(name.len, (size_t)64), name.text);
+	args.len = MIN(args.len, sizeof(lines));
+	for (size_t i = 0; i < args.len; i++)
+		lines[i] = isspace((unsigned char)args.text[i]) ? '\n' : args.text[i];
+	return setting_start_check(&topic_rules, (struct word){ lines, args.len }, why->text);
+}
+
+/* Whether its arguments can be more than the usage shows, such as a name with spaces. */
+static bool takes_any_text(const struct control_command *cmd)
+{
+	return cmd->check == reject_erase || cmd->check == reject_trash || cmd->check == kafka ||
+	       cmd->check == skip_corrupt;
+}
+
+int be_cluster_check_start(struct word start, struct be_why *why)
+{
+	struct word args = word_skip_bom(start);
+	const struct word name = take_word(&args);
+	char shown[16];
+
+	for (const struct control_command *c = commands; c < commands + ARRAY_CNT(commands); c++) {
+		if (!args.len && line_start_fits(start, c->name))
+			return 0;
+		if (!word_is(name, c->name))
+			continue;
+		if (!takes_any_text(c) && !line_start_fits(start, c->usage))
+			return why_fail(why, -EINVAL, "usage: %s", c->usage);
+		if (c->check == reject_create)
+			return check_create(args, why);
+		return c->check == set ? check_set(args, why) : 0;
+	}
+	snprintf(shown, sizeof(shown), "%.*s", (int)name.len, name.text);
+	return reject_unknown(&(struct control){ .why = why }, shown);
 }

@@ -1,6 +1,8 @@
 /* Parses a write to a link's control file, and proposes its command. */
 #include "daemon/mirrors/link_request.h"
 
+#include "daemon/core/backend/backend_lines.h"
+#include "lib/base/line_start.h"
 #include "lib/base/name.h"
 #include "lib/base/sort.h"
 #include "lib/base/word_parse.h"
@@ -250,4 +252,17 @@ int link_control(struct mirrors *all, const struct metadata_link *ml, const stru
 		return r;
 	}
 	return reject_unknown(&p, name);
+}
+
+int be_link_control_check_start(struct word start, struct be_why *why)
+{
+	char usage[64];
+
+	for (unsigned i = 0; i < ARRAY_CNT(commands); i++) {
+		snprintf(usage, sizeof(usage), "%s%s", commands[i].name, commands[i].usage);
+		if (line_start_fits(start, usage))
+			return 0;
+	}
+	return sentence_refuse(why->text, "no command starts with \"%.*s\"; cat control lists them",
+			       shown(start), start.text);
 }

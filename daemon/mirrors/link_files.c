@@ -1,7 +1,9 @@
 /* The table through which the mount uses links. */
 #include "daemon/mirrors/link_request.h"
 
+#include "daemon/core/backend/backend_lines.h"
 #include "lib/base/anonymous.h"
+#include "raft/metadata/setting_start.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -139,6 +141,33 @@ static int configure(struct mirrors *all, const struct metadata_link *ml, const 
 		r = link_propose(all->host, ml, &change, c, token, why);
 	buf_fini(&stored);
 	return r;
+}
+
+static int try_line(void *ctx, struct word line, char ret_message[SENTENCE_MAX])
+{
+	struct link_settings s;
+
+	link_settings_init(&s);
+	return link_settings_apply(&s, line, ret_message);
+}
+
+int be_link_config_check_start(struct word start, struct be_why *why)
+{
+	struct line_grammar g = { .parse = try_line };
+	struct setting_line l;
+	size_t pos = 0;
+
+	/* No list of words could complete every address, URL and pattern. */
+	while (setting_next_line(start.text, start.len, &pos, &l, why->text) > 0) {
+		int i = setting_find(link_setting_table, LINK_SETTING_CNT, l.name, l.name_len);
+
+		if (pos == start.len && i >= 0 && link_setting_table[i].type == SETTING_TEXT)
+			start.len = (size_t)(l.name + l.name_len - start.text);
+	}
+	setting_start_add(&g, link_setting_table, LINK_SETTING_CNT);
+	setting_start_add(&g, topic_settings, TOPIC_SETTING_CNT);
+	buf_put_str(&g.words, "topic.acks=");
+	return line_start_check(&g, start, why->text);
 }
 
 int be_link_write(struct host *host, uint64_t serial, enum be_link_file file,

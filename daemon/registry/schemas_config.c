@@ -1,6 +1,9 @@
 /* The settings of the registry as text: schemas/SUBJECT/config and schemas/@config. */
 #include "daemon/registry/schemas_impl.h"
 
+#include "daemon/core/backend/backend_lines.h"
+#include "raft/metadata/setting_start.h"
+
 #include <errno.h>
 
 static const char *const levels[] = { "none",
@@ -76,6 +79,20 @@ static int parse(const char *text, size_t len, struct metadata_cmd *cmd, char *m
 			cmd->normalize = (uint8_t)(value + 1);
 	}
 	return more;
+}
+
+static int try_line(void *ctx, struct word line, char ret_message[SENTENCE_MAX])
+{
+	return parse(line.text, line.len, ctx, ret_message);
+}
+
+int be_subject_check_start(struct word start, struct be_why *why)
+{
+	struct metadata_cmd unused = { 0 };
+	struct line_grammar g = { .parse = try_line, .ctx = &unused };
+
+	setting_start_add(&g, settings, ARRAY_CNT(settings));
+	return line_start_check(&g, start, why->text);
 }
 
 /* `rm -r` cannot delete the versions of a subject that is read-only or that a topic uses, and

@@ -14,6 +14,7 @@
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/line_syntax.h"
 #include "lib/base/hash.h"
+#include "lib/base/line_start.h"
 #include "lib/base/log.h"
 
 #include <fcntl.h>
@@ -422,10 +423,31 @@ static bool was_held(const struct held_line *l)
 	return q && q->hints & THIN_WAS_HELD;
 }
 
+/* Fails the write if the line that it leaves can never become valid. `kept_len` bytes of the held
+ * text come before the rest. */
+static bool refuse_start(struct held_line *l, size_t kept_len)
+{
+	struct be_why why = { .text = "out of memory for an incomplete line" };
+	char text[LINE_START_MAX];
+	size_t len;
+	int r;
+
+	if (!l->rest.len || kept_len >= sizeof(text))
+		return false;
+	len = MIN(l->rest.len, sizeof(text) - kept_len);
+	if (kept_len)
+		memcpy(text, l->text.data, kept_len);
+	memcpy(text + kept_len, l->rest.data, len);
+	r = line_check_start(l->fs, l->h->kind, (struct word){ text, kept_len + len }, &why);
+	if (r)
+		fs_refuse_handle(l->interceptor.req, r, l->h, "%s", why.text);
+	return r;
+}
+
 static void split_write(struct held_line *l, struct file_write wr)
 {
 	enum line_syntax syntax = syntax_of(l->h);
-	size_t max = syntax == LINE_RULE ? RULE_LEN_MAX : ATOMIC_WRITE_MAX, rest_len;
+	size_t max = syntax == LINE_RULE ? RULE_LEN_MAX : ATOMIC_WRITE_MAX, rest_len, kept_len;
 	struct word data = { wr.data, wr.len };
 	bool ends_held;
 
@@ -445,8 +467,8 @@ static void split_write(struct held_line *l, struct file_write wr)
 	l->next.needs_newline = l->state.needs_newline;
 	buf_reset(&l->rest);
 	buf_put(&l->rest, data.text + wr.len, rest_len);
-	if (data.len > ATOMIC_WRITE_MAX ||
-	    rest_len + (l->continues && !l->submits ? l->text.len : 0) > max)
+	kept_len = l->continues && !l->submits ? l->text.len : 0;
+	if (data.len > ATOMIC_WRITE_MAX || kept_len + rest_len > max)
 		fs_refuse_handle(l->interceptor.req, -EMSGSIZE, l->h,
 				 "the line is too long: the limit is %zu bytes", max);
 	else if (rest_len && !l->interceptor.req->attempts.cnt &&
@@ -454,6 +476,8 @@ static void split_write(struct held_line *l, struct file_write wr)
 		fs_refuse_handle(l->interceptor.req, -ENOMEM, l->h, FILE_MEMORY_TEXT);
 	else if (buf_err(&l->rest) || buf_reserve(&l->text, rest_len))
 		finish(l, -ENOMEM);
+	else if (refuse_start(l, kept_len))
+		return;
 	else if (l->submits)
 		submit(l, wr, ends_held);
 	else

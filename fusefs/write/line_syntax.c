@@ -3,6 +3,8 @@
  */
 #include "fusefs/write/line_syntax.h"
 
+#include "daemon/core/backend/backend_lines.h"
+#include "lib/base/line_start.h"
 #include "lib/base/word_parse.h"
 
 #define DIGITS "0123456789"
@@ -23,6 +25,31 @@ static const struct verb {
 	{ "commit", LINE_TRANSACTION, 0 },
 	{ "abort", LINE_TRANSACTION, 0 },
 	{ NULL, LINE_NONE, 0 },
+};
+
+#define POSITION_USAGE "TOPIC PARTITION OFFSET|- [TEXT...]"
+
+/* The lines of the files whose parsers run on a coordinator. */
+static const struct usage {
+	enum node_kind kind;
+	const char *text, *other;
+} usages[] = {
+	{ NODE_COMMIT, POSITION_USAGE, NULL },
+	{ NODE_REJECT, POSITION_USAGE, NULL },
+	{ NODE_TRANSACTION_GROUP, POSITION_USAGE, NULL },
+	{ NODE_OFFSET, "OFFSET [TEXT...]", NULL },
+	{ NODE_SEEK, "TOPIC POSITION", "TOPIC PARTITION POSITION" },
+	{ NODE_ACK, "accept|release|renew|reject TOPIC PARTITION OFFSETS [OPTION...]",
+	  "release|return holder=NAME [OPTION...]" },
+	{ NODE_JOIN,
+	  "topics=LIST|pattern=REGEX|exclusive=YES|member=NAME|instance=NAME|strategy=NAME|"
+	  "address=TEXT|session.timeout.ms=N|rebalance.timeout.ms=N|max.poll.interval.ms=N...",
+	  NULL },
+	{ NODE_RECEIVE,
+	  "topic=NAME|partitions=LIST|records=N|bytes=N|lease.ms=N|holder=NAME|format=NAME...",
+	  NULL },
+	{ NODE_TRANSACTION_CONTROL, "begin [timeout.ms=N]", "commit|abort" },
+	{ NODE_REDRIVE, "start [PARTITION OFFSET]", "cancel" },
 };
 
 static struct word skip(struct word w, size_t len)
@@ -165,4 +192,40 @@ bool line_is_followed(enum line_syntax syntax, struct word held, struct word nex
 		return false;
 	take_word(&next);
 	return starts_with_position(next) || word_starts_with(next, " holder=");
+}
+
+static int check_usage(enum node_kind kind, struct word start, struct be_why *why)
+{
+	for (const struct usage *u = usages; u < usages + ARRAY_CNT(usages); u++) {
+		if (u->kind != kind)
+			continue;
+		if (!strcmp(u->text, POSITION_USAGE))
+			start = skip_assignments(start);
+		if (!line_start_fits(start, u->text) &&
+		    !(u->other && line_start_fits(start, u->other)))
+			return why_fail(why, -EINVAL, "expected %s%s%s", u->text,
+					u->other ? ", or " : "", u->other ?: "");
+	}
+	return 0;
+}
+
+int line_check_start(struct fs *fs, enum node_kind kind, struct word start, struct be_why *why)
+{
+	if (node_is_access(kind))
+		return be_access_check_start(fs->host, kind - NODE_USERS, start, why);
+	switch (kind) {
+	case NODE_CONFIG:
+	case NODE_GROUP_CONFIG:
+		return be_config_check_start(kind == NODE_GROUP_CONFIG, start, why);
+	case NODE_SUBJECT_CONFIG:
+		return be_subject_check_start(start, why);
+	case NODE_LINK_CONFIG:
+		return be_link_config_check_start(start, why);
+	case NODE_LINK_CONTROL:
+		return be_link_control_check_start(start, why);
+	case NODE_CONTROL:
+		return be_cluster_check_start(start, why);
+	default:
+		return check_usage(kind, start, why);
+	}
 }

@@ -6,7 +6,7 @@
 #ifndef TOPICFS_FUSEFS_LINE_SYNTAX_H
 #define TOPICFS_FUSEFS_LINE_SYNTAX_H
 
-#include "lib/base/word.h"
+#include "fusefs/fs.h"
 
 enum line_syntax {
 	LINE_NONE,     /* the file holds no lines */
@@ -28,5 +28,9 @@ bool line_is_incomplete(enum line_syntax syntax, struct word line);
 bool line_starts_with_verb(enum line_syntax syntax, struct word data);
 /* Whether `held` is a whole command after all, because `next` starts with another one. */
 bool line_is_followed(enum line_syntax syntax, struct word held, struct word next);
+
+/* Fails with -EINVAL and why if no further bytes can make the line valid, or with -ENOMEM. */
+MUST_CHECK int line_check_start(struct fs *fs, enum node_kind kind, struct word start,
+				struct be_why *why);
 
 #endif

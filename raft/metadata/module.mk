@@ -7,7 +7,8 @@ raft/metadata_SRC := balance.c broker_overrides.c catalog.c group_config.c metad
 	metadata_kind.c metadata_overrides.c metadata_placement.c metadata_quota.c \
 	metadata_registry.c metadata_replica.c metadata_rescue.c metadata_roles.c \
 	metadata_snapshot.c metadata_snapshot_named.c metadata_subject.c metadata_tier.c \
-	metadata_trash.c metadata_view.c setting.c topic_config.c upgrade.c metadata_erasure.c
+	metadata_trash.c metadata_view.c setting.c setting_start.c topic_config.c upgrade.c \
+	metadata_erasure.c
 raft/metadata_USES := raft/core store/tier/extent.h lib/record/json_text.h raft/metadata/access \
 	raft/metadata/audit lib/quota raft/metadata/versions/table.h raft/metadata/links \
 	lib/record/erased.h
