@@ -33,7 +33,7 @@ fusefs/permission_CHECKS := acl_table mode_checks acl_rules link_files mixed key
 # Files that accept records and schemas.
 FOLDERS += fusefs/write
 fusefs/write_SRC := access_file.c append_only.c batch.c close_sync.c conditional.c control_file.c \
-	json_line.c lost_writes.c held_line.c last_line.c line_syntax.c produce.c \
+	config_listing.c json_line.c lost_writes.c held_line.c last_line.c line_syntax.c produce.c \
 	session_close.c producer_file.c rdwr.c refused.c schema_file.c schema_text.c
 fusefs/write_USES := $(fusefs_BELOW) replication/part_key_home.h replication/part_keys.h \
 	lib/protocol fusefs

@@ -25,6 +25,7 @@
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/append_only.h"
 #include "fusefs/write/close_sync.h"
+#include "fusefs/write/config_listing.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/last_line.h"
 #include "fusefs/write/rdwr.h"
@@ -351,7 +352,7 @@ void ops_write(struct fs_req *req, struct handle *h, const struct file_write *wr
 				 "kernel splits longer writes",
 				 ATOMIC_WRITE_MAX);
 	else if (ops->write)
-		ops->write(req->fs, req, h, wr);
+		config_listing_write(req, h, ops, wr);
 	else
 		fs_reply_err(req, -EBADF);
 }

@@ -7,6 +7,8 @@
 #include "daemon/cluster/cluster_stop.h"
 #include "daemon/cluster/wire.h"
 #include "daemon/config/version.h"
+#include "daemon/core/backend/backend_groups.h"
+#include "daemon/core/backend/backend_lines.h"
 #include "daemon/registry/schemas.h"
 #include "daemon/tiering/tiering.h"
 #include "lib/record/json_text.h"
@@ -209,18 +211,33 @@ static void put_socket(const struct broker *b, struct buf *out)
 		buf_printf(out, "%s\n", path);
 }
 
-static void put_config(struct broker *b, struct be_topic *t, struct buf *out)
+/* Returns the number of own settings. */
+static unsigned put_config(struct broker *b, struct be_topic *t, struct buf *out)
 {
 	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(&b->host), t->id);
 	struct topic_config c;
 
 	if (!mt)
-		return;
+		return 0;
 	broker_topic_config(b, mt, &c);
 	topic_config_print(&c, out);
 	/* That omits the inherited value true. */
 	if (c.sync && !c.set[TOPIC_SYNC])
 		buf_put_str(out, "sync=true\n");
+	return setting_count(c.set, 0, TOPIC_SETTING_CNT);
+}
+
+unsigned be_config_list(struct host *host, struct be_topic *t, struct be_group *g, struct buf *out)
+{
+	const struct metadata *md = host_metadata(host);
+	const struct metadata_group *mg = g ? metadata_find_group_id(md, g->id) : NULL;
+	struct group_config c;
+
+	if (!mg)
+		return g ? 0 : put_config(broker_of(host), t, out);
+	group_config_merge(&mg->own, metadata_version(md), &c);
+	group_config_print(&c, g->name, out);
+	return setting_count(c.set, 0, GROUP_SETTING_CNT);
 }
 
 int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf *out)

@@ -67,8 +67,6 @@ int be_topic_config(struct host *host, struct be_topic *t, const struct be_calle
 {
 	struct broker *b = broker_of(host);
 	struct metadata_cmd cmd = { .kind = METADATA_CONFIG, .actor = metadata_actor_of(c->uid) };
-	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(&b->host), t->id);
-	struct topic_config effective;
 	int r;
 
 	if (t->internal && !t->is_audit)
@@ -82,10 +80,6 @@ int be_topic_config(struct host *host, struct be_topic *t, const struct be_calle
 				      topic_change_op(&cmd.changes[i], t->part_cnt), MAY_OWN, why);
 	if (r || !cmd.change_cnt)
 		return r;
-	if (mt) {
-		broker_topic_config(b, mt, &effective);
-		topic_config_keep_inherited(&effective, cmd.changes, cmd.change_cnt);
-	}
 	memcpy(cmd.topic_id, t->id, 16);
 	return host_check_schema(host, c, &cmd, why) ?: broker_propose(b, &cmd, token, why);
 }

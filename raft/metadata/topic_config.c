@@ -275,23 +275,6 @@ void topic_config_print(const struct topic_config *effective, struct buf *out)
 	}
 }
 
-void topic_config_keep_inherited(const struct topic_config *effective,
-				 struct setting_change *changes, unsigned cnt)
-{
-	bool is_named[TOPIC_SETTING_CNT] = { 0 };
-
-	for (unsigned i = 0; i < cnt; i++)
-		is_named[changes[i].setting] = !changes[i].reset;
-	for (unsigned i = 0; !topic_setting_is_optional(i); i++)
-		if (!is_named[i] && topic_settings[i].type != SETTING_TEXT &&
-		    is_in_effect(effective, i))
-			return;
-	for (struct setting_change *c = changes; c < changes + cnt; c++)
-		if (c->setting == TOPIC_RETENTION_MS && !effective->set[c->setting] &&
-		    c->num >= 0 && c->num == effective->retention_ms)
-			*c = (struct setting_change){ .setting = c->setting, .reset = true };
-}
-
 void topic_config_fini(struct topic_config *own)
 {
 	if (!own)

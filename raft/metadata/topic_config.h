@@ -130,14 +130,10 @@ void topic_config_merge(const struct topic_config *own, const struct topic_confi
 			uint32_t partition_cnt, struct topic_config *ret);
 /*
  * Appends the text of `config`: every setting in force, those that are set first, as lines that
- * topic_config_parse() takes back. (Writing a default back makes it the topic's own.) effective:
- * from topic_config_merge(). Optional settings are left out unless they are set or in effect.
+ * topic_config_parse() takes back. effective: from topic_config_merge(). Optional settings
+ * are left out unless they are set or in effect.
  */
 void topic_config_print(const struct topic_config *effective, struct buf *out);
-/* If the changes are a whole listing that is written back, an unchanged retention.ms stays
- * inherited. As the topic's own limit, it would no longer spare unfinished jobs. */
-void topic_config_keep_inherited(const struct topic_config *effective,
-				 struct setting_change *changes, unsigned cnt);
 /* The value of a TEXT; NULL: it has none. */
 const char *topic_config_text(const struct topic_config *c, enum topic_setting s);
 /* Frees the texts of an own config. Takes NULL. */
