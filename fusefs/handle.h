@@ -76,6 +76,12 @@ struct handle {
 	int32_t opener; /* the process that opened a file that can hold lines; 0: unknown */
 	struct write_marks marks;
 	struct written written;
+	/* The last write to a producer that was opened with O_TRUNC (write/producer_file.h). */
+	struct producer_copy {
+		uint64_t owner;
+		uint64_t end; /* its end position; 0 unless it has succeeded */
+		uint64_t is_in_line;
+	} copy;
 
 	/* reading */
 	enum read_mode mode;

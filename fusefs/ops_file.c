@@ -28,6 +28,7 @@
 #include "fusefs/write/config_listing.h"
 #include "fusefs/write/held_line.h"
 #include "fusefs/write/last_line.h"
+#include "fusefs/write/producer_file.h"
 #include "fusefs/write/rdwr.h"
 #include "lib/protocol/files.h"
 
@@ -211,6 +212,7 @@ void op_open(struct fs_req *req, const struct where *node)
 	permission_on_open(req, h);
 	held_line_open(req, h);
 	last_line_open(req, h);
+	producer_copy_open(req, h);
 	if (remote_takes(fs, req, h)) {
 		reader_on_open(req, h);
 		remote_open(fs, req, h, flags);
@@ -372,6 +374,7 @@ void op_write(struct fs_req *req, struct handle *h)
 		rdwr_wrote(h, wr.off, wr.len, wr.flags);
 		close_sync_note_writer(h, in->owner);
 		last_line_write(req, h, &wr);
+		producer_copy_write(req, h, &wr);
 		if (!held_line_write(req, h, &wr))
 			ops_write(req, h, &wr);
 		file_memory_update(req->fs, in->fh);
@@ -424,7 +427,7 @@ void op_flush(struct fs_req *req, struct handle *h)
 
 	drop_owner(fs, h, req->in.owner);
 	grant_locks(fs);
-	if (held_line_flush(req, h) || last_line_flush(req, h))
+	if (held_line_flush(req, h) || last_line_flush(req, h) || producer_copy_flush(req, h))
 		return;
 	if (h->ops->flush)
 		h->ops->flush(fs, req, h);

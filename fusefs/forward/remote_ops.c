@@ -244,6 +244,8 @@ void remote_producer_opened(struct remote_file *f, const uint8_t *extra, size_t 
 void remote_producer_wrote(struct remote_file *f, const struct remote_req *a, size_t len)
 {
 	f->next = MAX(f->next, a->in.pos + len);
+	if (f->h->copy.owner)
+		f->h->copy.end = a->in.pos + len;
 	remote_put(a->r->fs, f);
 }
 
@@ -320,7 +322,7 @@ static void remote_poll(struct fs *fs, struct fs_req *req, struct handle *h)
  * bytewise stream's record follow it. For a stream, `pos` is the length of that record, and
  * `unique` is its end. */
 struct saved_remote {
-	uint64_t unused[3];
+	struct producer_copy copy;
 	struct fs_who who;
 	uint32_t padding;
 	uint32_t is_torn; /* 2: a text was read to its end */
@@ -332,7 +334,8 @@ static_assert(offsetof(struct saved_remote, is_torn) == 40, "the layout of RELAY
 
 void remote_put(struct fs *fs, const struct remote_file *f)
 {
-	struct saved_remote k = { .who = f->who,
+	struct saved_remote k = { .copy = f->h->copy,
+				  .who = f->who,
 				  .is_torn = f->is_whole ? 2 : f->is_torn || f->is_stale_due,
 				  .join_len = (uint32_t)f->join.len,
 				  .session = f->session,
@@ -363,6 +366,7 @@ static int restore_saved(struct remote_file *f, const struct buf *b)
 	if (b->len && f->h->mode == READ_REMOTE) {
 		const size_t record_len = f->h->kind == NODE_STREAM ? k->pos : 0;
 
+		f->h->copy = k->copy;
 		f->who = k->who;
 		f->is_whole = k->is_torn == 2;
 		f->is_stale_due = k->is_torn == 1;

@@ -136,7 +136,10 @@ static struct tm_file *new_file(struct tm_call *c, const struct thin_response *a
 	f->needs_size = a->traits & THIN_NEEDS_SIZE;
 	f->opener = c->q;
 	f->opener.base.path = (struct word){ 0 };
-	f->opener.base.flags &= ~(uint32_t)(O_CREAT | O_EXCL | O_TRUNC);
+	f->opener.base.flags &= ~(uint32_t)(O_CREAT | O_EXCL);
+	/* For a producer, the flag truncates nothing and marks a copy. */
+	if (a->recovery != THIN_RESEND)
+		f->opener.base.flags &= ~(uint32_t)O_TRUNC;
 	f->write_end = a->recovery == THIN_RESEND ? a->base.value : 0;
 	buf_put(&f->state, a->state.text, a->state.len);
 	if (roaming_get_open(&c->q.base, &roaming)) {

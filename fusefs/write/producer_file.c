@@ -7,6 +7,7 @@
 #include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/close_sync.h"
+#include "fusefs/write/closer.h"
 #include "fusefs/write/produce.h"
 
 #include "lib/base/fund.h"
@@ -98,6 +99,53 @@ void producer_file_list(struct fs_req *req, struct listing *l, const struct wher
 	}
 }
 
+/* ---- Copies ---- */
+
+static bool is_copy(const struct handle *h)
+{
+	struct producer_name name;
+
+	if (h->kind != NODE_PRODUCER || !h->is_truncated || h->is_guests)
+		return false;
+	parse_name(h->name, &name);
+	return !name.is_control;
+}
+
+void producer_copy_open(struct fs_req *req, struct handle *h)
+{
+	if (is_copy(h))
+		h->opener = handle_tgid(h, req->caller.pid);
+}
+
+void producer_copy_write(struct fs_req *req, struct handle *h, const struct file_write *wr)
+{
+	if (wr->len && is_copy(h))
+		h->copy = (struct producer_copy){ .owner = req->in.owner,
+						  .is_in_line = wr->data[wr->len - 1] != '\n' };
+}
+
+bool producer_copy_flush(struct fs_req *req, struct handle *h)
+{
+	struct handover state = { 0 };
+	struct closer c;
+	struct where w;
+
+	if (!h->copy.end || h->copy.owner != req->in.owner || !h->ops->hand_over ||
+	    !node_find(req->fs, req->in.node, &w))
+		return false;
+	h->ops->hand_over(req->fs, h, &state);
+	if (h->copy.end != state.next || !h->copy.is_in_line)
+		return false;
+	c = closer_of(req, h, 0, true, node_ino(&w));
+	if (c.how == SESSION_CLOSE_DUPLICATE)
+		return false;
+	fs_refuse_handle(req, -EINVAL, h,
+			 "the last line has no newline, so it is held and is not a record yet: if "
+			 "the file is still growing, copy it again later; otherwise store the line "
+			 "with: echo | cat FILE - > PRODUCER");
+	return true;
+}
+
 /* ---- Open files ---- */
 
 struct producer_file {
@@ -136,9 +184,11 @@ static void producer_file_put(struct fs *fs, const struct handle *h)
 {
 	const struct producer_file *f = h->priv;
 	const uint64_t kept[] = { f->session, f->unique, f->pos, f->p->session };
+	const struct iovec iov[] = { { (void *)(uintptr_t)kept, sizeof(kept) },
+				     { (void *)(uintptr_t)&h->copy, sizeof(h->copy) } };
 
 	if (fs->relay)
-		relay_put_bytes(fs, h, &(struct iovec){ (void *)(uintptr_t)kept, sizeof(kept) }, 1);
+		relay_put_bytes(fs, h, iov, ARRAY_CNT(iov));
 }
 
 /* The producer's other files must stay fenced in the next process, even if the new one is closed.
@@ -216,6 +266,8 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct sa
 	f->session = le64_load(kept);
 	f->unique = le64_load(kept + 8);
 	f->pos = le64_load(kept + 16);
+	if (saved->bytes.len >= 32 + sizeof(h->copy))
+		memcpy(&h->copy, kept + 32, sizeof(h->copy));
 	f->skip_end = name.skip_end;
 	f->is_control = name.is_control;
 	f->p->file_cnt++;
@@ -338,6 +390,10 @@ static int write_some(struct fs *fs, struct handle *h, const char *data, size_t 
 	r = be_producer_write(f->p, f->session, pos, data, len, ret_len, why);
 	if (r == -ENOMEM && flags & O_APPEND)
 		file_memory_note_refusal(h, (struct word){ data, len });
+	if (h->copy.owner) {
+		h->copy.end = r ? 0 : pos + *ret_len;
+		producer_file_put(fs, h);
+	}
 	return r;
 }
 
@@ -385,7 +441,8 @@ static void write_command(struct fs *fs, struct fs_req *req, struct handle *h,
 			  const struct file_write *wr)
 {
 	const struct word line = { wr->data, wr->len };
-	const bool deletes = word_is(line, "delete\n");
+	const bool forces = word_is(line, "delete force\n");
+	const bool deletes = forces || word_is(line, "delete\n");
 	const struct producer_file *f = h->priv;
 	struct be_why why = { 0 };
 	struct parked *p;
@@ -393,8 +450,9 @@ static void write_command(struct fs *fs, struct fs_req *req, struct handle *h,
 	int r;
 
 	if (!deletes && !parse_start(line, &size)) {
-		fs_refuse_handle(req, -EINVAL, h,
-				 "the commands are the lines \"delete\" and \"start BYTES\"");
+		fs_refuse_handle(
+			req, -EINVAL, h,
+			"the commands are the lines \"delete [force]\" and \"start BYTES\"");
 		return;
 	}
 	p = park(fs, req, PARK_SYNC, h);
@@ -402,7 +460,7 @@ static void write_command(struct fs *fs, struct fs_req *req, struct handle *h,
 		return;
 	r = fund_fill() ?: open_again(h, &why);
 	if (!r)
-		r = deletes ? be_producer_remove(f->p, &why)
+		r = deletes ? be_producer_remove(f->p, forces, &why)
 			    : be_producer_start(fs->host, f->p, size, &why);
 	if (r) {
 		unpark(fs, p);
@@ -480,6 +538,10 @@ bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, con
 		pos = place(fs, h, fs->relay ? unique : 0);
 	if (!be_producer_append(f->p, f->session, pos, data, len))
 		return false;
+	if (h->copy.end) {
+		h->copy.end = 0;
+		producer_file_put(fs, h);
+	}
 	fs->writes++;
 	return true;
 }

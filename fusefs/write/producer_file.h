@@ -19,4 +19,11 @@ void producer_file_redo(struct fs_req *req);
 bool producer_file_at_once(struct fs *fs, struct handle *h, uint64_t unique, const char *data,
 			   size_t len, uint64_t pos, int flags);
 
+/* A file that is opened with O_TRUNC is a *copy* of a whole input. Its close fails unless the topic
+ * has that whole input. The writer's own mount calls these, which accept any handle. */
+void producer_copy_open(struct fs_req *req, struct handle *h);
+void producer_copy_write(struct fs_req *req, struct handle *h, const struct file_write *wr);
+/* Returns true if it has failed the FLUSH. */
+bool producer_copy_flush(struct fs_req *req, struct handle *h);
+
 #endif

@@ -504,7 +504,7 @@ int producers_delete(struct producers *all, struct producer *p, const struct pro
 	return 0;
 }
 
-int be_producer_remove(struct be_producer *be, struct be_why *why)
+int be_producer_remove(struct be_producer *be, bool forces, struct be_why *why)
 {
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	struct producers *all = p->all;
@@ -512,7 +512,12 @@ int be_producer_remove(struct be_producer *be, struct be_why *why)
 
 	if (r || p->is_gone)
 		return r;
-	return producers_ready(all, p, why) ?: producers_delete(all, p, p, why);
+	r = producers_ready(all, p, why);
+	if (!r && !forces && p->tail.len && !producers_is_skipping(p))
+		return why_fail(why, -ENOTEMPTY,
+				"the last line has no newline, so it is not a record yet: store it "
+				"with echo >> PRODUCER, or discard it with \"delete force\"");
+	return r ?: producers_delete(all, p, p, why);
 }
 
 int be_producer_start(struct host *host, struct be_producer *be, uint64_t pos, struct be_why *why)

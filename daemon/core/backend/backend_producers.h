@@ -59,8 +59,9 @@ int be_producer_resume(struct host *host, struct be_topic *t, const char *name, 
 		       struct be_producer **ret);
 void be_producer_close(struct be_producer *p);
 /* Deletes the producer, which stays valid until be_producer_close(). The deletion is durable once
- * p->home is. Fails with -EBUSY if the producer has another open file. */
-int be_producer_remove(struct be_producer *p, struct be_why *why);
+ * p->home is. Fails with -EBUSY if the producer has another open file, and with -ENOTEMPTY if
+ * it holds an incomplete line and `forces` is not set. */
+int be_producer_remove(struct be_producer *p, bool forces, struct be_why *why);
 /* Like be_producer_remove(), but replaces the producer by one of that size. Fails with -EEXIST if
  * the producer has another valid size. */
 int be_producer_start(struct host *host, struct be_producer *p, uint64_t size, struct be_why *why);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: follower thin
+# flags: follower remote thin
 # Only the command `delete` removes a resumable producer, and the effects of `delete` and `start`
 # survive a crash.
 from t import *
@@ -14,10 +14,10 @@ def command(name, line, flags=os.O_TRUNC):
         assert_eq(len(line), os.write(fd, line))
 
 
-def is_deleted(name, flags):
+def is_deleted(name, flags, line=b"delete\n"):
     """A close reaches the coordinator in the background."""
     try:
-        command(name, b"delete\n", flags)
+        command(name, line, flags)
     except OSError as error:
         if error.errno != errno.EBUSY:
             raise
@@ -37,7 +37,8 @@ with Broker() as broker:
         assert_errno("EBUSY", command, "a", b"delete\n")
         os.write(writer, b"two\n")
     wait_until(lambda: is_deleted("a", os.O_TRUNC))
-    wait_until(lambda: is_deleted("c.json", os.O_APPEND))
+    assert_errno("ENOTEMPTY", command, "c.json", b"delete\n")
+    wait_until(lambda: is_deleted("c.json", os.O_APPEND, b"delete force\n"))
     command("unknown", b"delete\n")
     assert_eq((0, ["b"]), (size("a"), os.listdir(topic("t/producers"))))
     # A position that does not fit in the 31 bits of a batch.
