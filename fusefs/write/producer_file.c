@@ -129,20 +129,32 @@ bool producer_copy_flush(struct fs_req *req, struct handle *h)
 	struct handover state = { 0 };
 	struct closer c;
 	struct where w;
+	bool is_short;
 
 	if (!h->copy.end || h->copy.owner != req->in.owner || !h->ops->hand_over ||
 	    !node_find(req->fs, req->in.node, &w))
 		return false;
 	h->ops->hand_over(req->fs, h, &state);
-	if (h->copy.end != state.next || !h->copy.is_in_line)
+	is_short = h->copy.end < state.next;
+	if (!is_short && !h->copy.is_in_line)
 		return false;
 	c = closer_of(req, h, 0, true, node_ino(&w));
-	if (c.how == SESSION_CLOSE_DUPLICATE)
+	/* The commands of a shell loop each repeat a part of the input. */
+	if (c.how == SESSION_CLOSE_DUPLICATE || (is_short && !c.is_opener))
 		return false;
-	fs_refuse_handle(req, -EINVAL, h,
-			 "the last line has no newline, so it is held and is not a record yet: if "
-			 "the file is still growing, copy it again later; otherwise store the line "
-			 "with: echo | cat FILE - > PRODUCER");
+	if (is_short)
+		fs_refuse_handle(
+			req, -EINVAL, h,
+			"the file has %llu bytes, but the producer has received %llu: copy the "
+			"unchanged file, unless this is another one: a new ID stores every line "
+			"again",
+			(unsigned long long)h->copy.end, (unsigned long long)state.next);
+	else
+		fs_refuse_handle(
+			req, -EINVAL, h,
+			"the last line has no newline, so it is held and is not a record yet: if "
+			"the file is still growing, copy it again later; otherwise store the line "
+			"with: echo | cat FILE - > PRODUCER");
 	return true;
 }
 

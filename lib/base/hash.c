@@ -5,6 +5,7 @@
 #include "lib/base/limits.h"
 
 #include <isa-l/crc.h>
+#include <isa-l/crc64.h>
 #include <xxhash.h>
 #if defined(__x86_64__)
 #include <immintrin.h>
@@ -47,6 +48,11 @@ uint32_t hash_crc32c(const void *data, size_t len)
 		crc = crc32_iscsi((unsigned char *)p, (int)piece, crc);
 	}
 	return ~crc;
+}
+
+uint64_t hash_crc64(uint64_t crc, const void *data, size_t len)
+{
+	return crc64_ecma_refl(crc, data, len);
 }
 
 /* The library's state is opaque here and aligned by its own allocator. */

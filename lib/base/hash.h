@@ -32,6 +32,9 @@ uint64_t hash_run_get(const struct hash_run *r);
 /* CRC-32C (Castagnoli), of Kafka's record batches. */
 uint32_t hash_crc32c(const void *data, size_t len);
 
+/* CRC-64/XZ. `crc` is that of the preceding bytes, or 0. */
+uint64_t hash_crc64(uint64_t crc, const void *data, size_t len);
+
 /* Kafka's murmur2 of a key. */
 int32_t hash_murmur2(const void *data, size_t len);
 /* Kafka's partition of a key: (murmur2(key) & 0x7fffffff) % partition_cnt. */

@@ -56,7 +56,8 @@ static void check_start(const uint8_t *data, size_t len)
 	CHECK(!producer_start_differs(&s, &resent, len / 3, data + len / 3, len - len / 3));
 	CHECK(!producer_start_differs(&s, &resent, len / 2, data + len / 2, len - len / 2));
 	cur_init(&c, data, len);
-	producer_start_get(c, &s);
+	producer_start_get(c, c, &s);
+	producer_sum_differs(&s.sum, &(struct producer_resent){ 0 }, 0, data, len);
 	producer_start_differs(&s, &resent, 0, data, len);
 	producer_start_note(&s, 0, data, len);
 	CHECK(s.cnt <= PRODUCER_START_MARKS);

@@ -255,6 +255,8 @@ void producer_headers_decode(const void *data, size_t len, struct producer_heade
 			cur_init(&ret->receipts, value, value_len);
 		if (value_len != RECORD_NULL && word_is(key, PRODUCER_START_HEADER))
 			cur_init(&ret->start, value, value_len);
+		if (value_len != RECORD_NULL && word_is(key, PRODUCER_SUM_HEADER))
+			cur_init(&ret->sum, value, value_len);
 		if (value_len == RECORD_NULL || value_len < 2 * sizeof(uint64_t) ||
 		    !word_is(key, PRODUCER_UPLOADED_HEADER))
 			continue;

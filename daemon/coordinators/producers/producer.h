@@ -31,6 +31,7 @@
  *   header "receipts" (JSON, in a cluster): u32 partition, i32 first and last leader epoch and i64
  *          end offset of each run of lines that may not be durable (producers_receipts.c)
  *   header "start" (optional): checksums of the stream's first bytes (producer_start.h)
+ *   header "sum" (optional): u64 start, end and CRC-64 of the stream's bytes (producer_start.h)
  *   header "origin" (optional): u32 be_topic.demotion and u64 position at which the producer was
  *          started (producers_failover.c)
  *
@@ -144,7 +145,7 @@ struct producer_headers {
 	struct producer_at uploaded; /* zeros without the header */
 	struct cursor needs;	     /* borrows the headers */
 	struct cursor receipts;	     /* likewise */
-	struct cursor start;	     /* likewise */
+	struct cursor start, sum;    /* likewise */
 };
 
 /* Ignores unknown and malformed headers. */

@@ -277,6 +277,7 @@ int be_producer_open(struct host *host, struct be_topic *t, const char *name, bo
 	if (writes) {
 		p->be.session = MAX(p->be.session, session);
 		p->resent = (struct producer_mark){ 0 };
+		p->resent_sum = (struct producer_resent){ 0 };
 		/* A thin mount can return after its file has been closed here. */
 		p->is_fenced &= !is_thin;
 	}
@@ -400,6 +401,14 @@ int producers_append_at_once(struct producers *all, struct producer *p, const ch
 	return 0;
 }
 
+static int refuse_change(uint64_t pos, struct be_why *why)
+{
+	return why_fail(why, -EINVAL,
+			"the data differs from the bytes already stored from position %llu; undo "
+			"the change, unless this is another file: a new ID stores every line again",
+			(unsigned long long)pos);
+}
+
 /* Checks a write's session and position. Its first *ret_known bytes are already stored. */
 static int check_write(struct producer *p, uint64_t session, uint64_t pos, const char *data,
 		       size_t len, size_t *ret_known, struct be_why *why)
@@ -422,11 +431,9 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 	/* Do not compare the bytes that earlier steps of this same write have stored. */
 	old = pos + len == p->new_to ? (size_t)(MAX(p->new_from, pos) - pos) : known;
 	if (old && producers_differ(p, pos, data, MIN(old, known)))
-		return why_fail(
-			why, -EINVAL,
-			"the data differs from the bytes already stored from position %llu; undo "
-			"the change, unless this is another file: a new ID stores every line again",
-			(unsigned long long)pos);
+		return refuse_change(pos, why);
+	if (old && producer_sum_differs(&p->start.sum, &p->resent_sum, pos, data, MIN(old, known)))
+		return refuse_change(p->start.sum.start, why);
 	*ret_known = known;
 	return 0;
 }

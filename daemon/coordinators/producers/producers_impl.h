@@ -51,6 +51,7 @@ struct producer {
 	struct state_charge charge;
 	struct producer_start start; /* covers no byte past the size */
 	struct producer_mark resent; /* see producer_start_differs() */
+	struct producer_resent resent_sum;
 	struct producer_backup backup;
 	uint64_t seen_pos; /* byte position of s.at.end in the partition file */
 	unsigned opens;

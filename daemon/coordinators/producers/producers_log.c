@@ -184,7 +184,7 @@ static int load_record(struct producers *all, const struct record *rec)
 	producer_headers_decode(rec->headers, rec->headers_len, &headers);
 	p->origin = headers.origin;
 	producers_get_uploaded(p, &headers);
-	producer_start_get(headers.start, &p->start);
+	producer_start_get(headers.start, headers.sum, &p->start);
 	p->epoch = is_scanned_at_open(all) ? -1 : headers.epoch;
 	p->mark = s.safe;
 	cur_init(&c, tail, len);
@@ -375,7 +375,7 @@ static void note_batch(struct producer *p, const struct batch *b)
 {
 	uint64_t start = p->s.at.pos - b->head.plain_len;
 
-	for (uint32_t i = 0; start < PRODUCER_START_LEN && i < b->head.cnt; i++) {
+	for (uint32_t i = 0; i < b->head.cnt; i++) {
 		const struct record *rec = &b->recs[i];
 		uint64_t pos = start + b->value_pos[i];
 

@@ -23,7 +23,7 @@ struct resumed {
 	struct record rec;
 	struct producer_state s;
 	uint64_t tail_pos; /* the tail is valid at this position only */
-	struct cursor tail, start;
+	struct cursor tail, start, sum;
 	bool is_json, is_scanned, may_repeat;
 };
 
@@ -125,6 +125,7 @@ static int decode(const struct metadata *md, const struct tier_group_record *g, 
 	cur_init(&ret->tail, tail, len);
 	producer_headers_decode(rec->headers, rec->headers_len, &h);
 	ret->start = h.start;
+	ret->sum = h.sum;
 	if (ret->is_json)
 		choose_for_json(ret, &h);
 	else
@@ -213,7 +214,7 @@ static int write_producer(struct restore *r, const struct metadata_topic *home, 
 	le64_store(uploaded + sizeof(uint64_t), (uint64_t)p->s.at.end);
 	record_header_put(&b, PRODUCER_UPLOADED_HEADER, strlen(PRODUCER_UPLOADED_HEADER), uploaded,
 			  sizeof(uploaded));
-	producer_start_get(p->start, &start);
+	producer_start_get(p->start, p->sum, &start);
 	producer_start_truncate(&start, p->s.at.pos);
 	producer_start_put(&start, &b);
 	p->rec.headers_len = (uint32_t)b.len;

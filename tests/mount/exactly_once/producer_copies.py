@@ -4,6 +4,7 @@
 from t import *
 
 INPUT = CASE_DIR + "/input"
+ROWS = b"".join(b'{"value":"row %d %090d"}\n' % (i, 0) for i in range(25000))
 
 
 def copy(name, data, between=lambda: None):
@@ -32,6 +33,15 @@ def check_last_line(name, data):
         assert read("t/0").endswith(b"a\nb\n")
 
 
+def check_changes(name):
+    for changed in b"row 22222", b"row 1", b"row 111111111":
+        data = ROWS.replace(b"row 11111", changed)
+        assert_errno("EINVAL", copy, name, data)
+        assert_errno("EINVAL", copy, name, data + ROWS[:1000])
+    copy(name, ROWS)
+    assert_eq(len(ROWS), os.stat(topic("t/producers/" + name)).st_size)
+
+
 with Broker() as broker:
     make_topic("t")
     check_last_line("a", b"a\nb")
@@ -40,3 +50,11 @@ with Broker() as broker:
     for flags, data in (os.O_APPEND, b"c"), (0, b"cd"):
         with opened(topic("t/producers/shipper"), os.O_WRONLY | flags) as fd:
             os.write(fd, data)
+    for each in "b", "b.json":
+        copy(each, ROWS[:ROWS.index(b"\n", 1500000) + 1])
+        copy(each, ROWS)
+        check_changes(each)
+    broker.kill()
+    broker.start()
+    for each in "b", "b.json":
+        check_changes(each)

@@ -17,7 +17,7 @@ NEW = [log(b"tue", cnt) for cnt in (1, 15000, 15001)] + [b"{\n", OLD[:50000] + l
 
 
 def copy(path, data, step=128 * 1024):
-    with opened(path, os.O_WRONLY | os.O_TRUNC) as fd:
+    with opened(path, os.O_WRONLY) as fd:
         pos = 0
         while pos < len(data):
             pos += os.write(fd, data[pos:pos + step])
