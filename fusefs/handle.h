@@ -49,6 +49,7 @@ struct handle {
 	bool can_read, can_write;
 	bool is_truncated;	    /* by O_TRUNC */
 	bool has_listing;	    /* write/config_listing.h */
+	bool is_for_stat;	    /* no client has it open (read/path_size.h) */
 	bool is_guests;		    /* another mount has opened it */
 	bool is_thin;		    /* a thin client has opened it */
 	bool is_allowed_by_rule;    /* permission.h */

@@ -27,4 +27,8 @@ op_on_file op_read, op_write, op_flush, op_fsync, op_release, op_poll, op_lseek,
 	op_lock;
 op_plain op_ioctl;
 
+/* Prepares a new handle for what it was opened for. Returns 0, or an errno with why. */
+MUST_CHECK int ops_begin_open(struct fs *fs, struct fs_req *req, struct handle *h,
+			      const struct where *w, struct be_why *why);
+
 #endif

@@ -93,9 +93,8 @@ static const char *gone_text(const struct be_group *g)
 	return g && (g->deleted || g->key) ? "the group was deleted" : "the topic was deleted";
 }
 
-/* Prepares the handle for what it was opened for. 0 or an errno with why. */
-static int begin(struct fs *fs, struct fs_req *req, struct handle *h, const struct where *w,
-		 struct be_why *why)
+int ops_begin_open(struct fs *fs, struct fs_req *req, struct handle *h, const struct where *w,
+		   struct be_why *why)
 {
 	/* A reader finds its position here. */
 	bool is_reader = w->kind == NODE_DATA && !w->group && !h->can_write;
@@ -224,7 +223,7 @@ void op_open(struct fs_req *req, const struct where *node)
 		handle_free(fs, h);
 		return;
 	}
-	r = begin(fs, req, h, &w, &why);
+	r = ops_begin_open(fs, req, h, &w, &why);
 	if (!r) {
 		if (!(h->group ? h->mode == READ_TEXT : is_key_writer(h)) ||
 		    !keep_open(fs, req, h, flags))

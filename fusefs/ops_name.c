@@ -246,6 +246,8 @@ void op_getattr(struct fs_req *req, const struct where *w)
 	struct handle *range, *follower = w->node ? w->node->follower : NULL;
 	struct stat st;
 
+	if (path_size_computes(req, w))
+		return;
 	if (where_is_gone(w)) {
 		fs_reply_err(req, -ESTALE);
 		return;

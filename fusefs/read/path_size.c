@@ -2,7 +2,11 @@
 
 #include "daemon/core/callers/caller.h"
 #include "fusefs/kernel/inode_size.h"
-#include "fusefs/read/range.h"
+#include "fusefs/ops.h"
+#include "fusefs/permission/permission.h"
+#include "fusefs/read/range_impl.h"
+
+#include <fcntl.h>
 
 /* Whether it is a readable file of records whose size takes more than a lookup. */
 static bool is_range_or_stream(enum node_kind kind, const struct view *v)
@@ -53,12 +57,88 @@ static void vary_times(struct fs *fs, struct stat *st)
 	st->st_mtim.tv_nsec += ms % 1000000;
 }
 
+static bool is_from_mount(struct fs_req *req)
+{
+	return fs_is_kernels(req) || caller_thin_mount(req->caller.pid);
+}
+
+static struct handle *find_opened(const struct node *n)
+{
+	struct handle *h = n ? n->ranges : NULL;
+
+	while (h && !h->is_for_stat)
+		h = h->range->next;
+	return h;
+}
+
+/* A follower's open file has a size of its own, and a smaller one would look like a truncation. */
+static bool needs_size(struct fs_req *req, const struct where *w)
+{
+	const struct node *n = w->node;
+
+	return n && !n->opens && w->kind == NODE_DATA && !w->group && !w->transaction &&
+	       !(w->key && w->key->is_prefix) && is_range_or_stream(w->kind, &n->view) &&
+	       range_can_have_size(&n->view) && !is_all_lines(w->kind, &n->view) &&
+	       !where_is_gone(w) && is_from_mount(req) && !range_is_followed(req, n) &&
+	       permission_may_read_records(req, w);
+}
+
+/* Returns -EAGAIN, or 0 with NULL if the caller's open() would fail too. */
+static int open_range(struct fs_req *req, const struct where *w, struct handle **ret)
+{
+	struct handle *h = NULL;
+	struct be_why why = { 0 };
+	int r = handle_new(req->fs, w, O_RDONLY, req->caller.uid, 0, &h)
+			?: ops_begin_open(req->fs, req, h, w, &why);
+
+	*ret = !r && h->range ? h : NULL;
+	if (*ret)
+		h->is_for_stat = true;
+	else
+		handle_free(req->fs, h);
+	return r == -EAGAIN ? r : 0;
+}
+
+bool path_size_computes(struct fs_req *req, const struct where *w)
+{
+	struct handle *h = find_opened(w->node);
+	struct fs *fs = req->fs;
+	struct stat st;
+
+	/* The node now has an open file, which answers for it. */
+	if (h && w->node->opens > 1) {
+		handle_free(fs, h);
+		return false;
+	}
+	if (!h && needs_size(req, w)) {
+		if (fs_makes_sure(req, w))
+			return true;
+		if (open_range(req, w, &h)) {
+			fs_redo(req);
+			return true;
+		}
+	}
+	if (!h)
+		return false;
+	if (where_is_gone(w)) {
+		fs_reply_err(req, -ESTALE);
+	} else if (!range_waits_for_size(req, h)) {
+		fs_attr_for(req, w, &st);
+		fs_attr_size(&st, range_size(h));
+		if (h->range->s.phase == RANGE_SEQUENTIAL)
+			vary_times(fs, &st);
+		inode_size_reply_once(req, w, &st);
+	}
+	if (req->is_answered)
+		handle_free(fs, h);
+	return true;
+}
+
 bool path_size_replies(struct fs_req *req, const struct where *w, struct stat *st)
 {
 	const struct node *n = w->node;
 
-	if (!n || w->transaction || !is_range_or_stream(w->kind, &n->view) ||
-	    !(fs_is_kernels(req) || caller_thin_mount(req->caller.pid)))
+	if (!n || w->transaction || !is_range_or_stream(w->kind, &n->view) || !is_from_mount(req))
 		return false;
 	if (n->writers || (n->opens && range_can_have_size(&n->view)))
 		return false;

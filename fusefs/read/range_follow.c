@@ -95,21 +95,30 @@ bool range_waits_for_end(struct fs_req *req, struct handle *h)
 	return false;
 }
 
+/* Whether the calling process has opened that name as h. */
+static bool is_follower(struct fs_req *req, const struct node *n, const struct handle *h)
+{
+	return h->topic == n->topic && h->key == n->key && h->uid == req->caller.uid &&
+	       !h->is_for_stat && !handle_is_gone(h) && !strcmp(h->name, n->name) &&
+	       h->tgid == session_tgid(req->caller.pid);
+}
+
+bool range_is_followed(struct fs_req *req, const struct node *n)
+{
+	LIST_FOREACH(pos, &req->fs->open_ranges)
+		if (is_follower(req, n, LIST_ENTRY(pos, struct range, open_link)->h))
+			return true;
+	return false;
+}
+
 bool range_waits_for_followers(struct fs_req *req, const struct node *n)
 {
-	int32_t tgid = -1;
-
 	if (!n || n->kind != NODE_DATA || n->opens || !has_open_end(&n->view))
 		return false;
 	LIST_FOREACH(pos, &req->fs->open_ranges) {
 		struct handle *h = LIST_ENTRY(pos, struct range, open_link)->h;
 
-		if (h->topic != n->topic || h->key != n->key || h->uid != req->caller.uid ||
-		    handle_is_gone(h) || strcmp(h->name, n->name) != 0)
-			continue;
-		if (tgid < 0)
-			tgid = session_tgid(req->caller.pid);
-		if (h->tgid == tgid && range_waits_for_end(req, h))
+		if (is_follower(req, n, h) && range_waits_for_end(req, h))
 			return true;
 	}
 	return false;

@@ -85,6 +85,8 @@ bool range_retries(struct fs_req *req, int err);
 
 /* range_follow.c: the bytes after the end that was sized. */
 uint64_t range_followed_size(const struct handle *h);
+/* Whether the calling process has that name open, and its end can move. */
+bool range_is_followed(struct fs_req *req, const struct node *n);
 /* Returns up to `max` of those that are in memory. */
 struct iovec range_followed_bytes(const struct handle *h, uint64_t pos, size_t max);
 void range_read_followed(struct file_read *rd);

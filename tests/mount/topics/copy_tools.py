@@ -78,10 +78,8 @@ with Broker("--set", "log.cleaner.backoff.ms=20", "--set", "request.timeout.ms=2
     for file in "whole/all", "few/all", "none/all":
         check(COPIERS, file, COPIERS.keys() - {"mmap"})
     check(COPIERS, "table/all", ("tar", "sparse cp", "rsync", "copyfile", "mmap"))
-    # These archivers trust a size of 0.
-    check({name: tool for name, tool in COPIERS.items()
-           if name not in ("busybox tar", "bsdtar", "tarfile")},
-          "few/all.json", ("sparse cp", "copyfile", "mmap"))
+    for file in "few/all.json", "whole/0@10..900", "table/0.json":
+        check(COPIERS, file, COPIERS)
     for file in "few/all", "few/all.json", "few/0@998..999", "few/all.msg":
         size = len(run(f'cat {file} | tee "$OUT"', env={"OUT": OUT}))
         run("diff", "-q", file, OUT)

@@ -47,6 +47,6 @@ with Broker():
     assert_eq(len(numbers), len(set(numbers)))
     assert_eq(numbers[0], os.stat(topic("t/0")).st_ino)
     assert_eq(numbers[0], [e.inode() for e in os.scandir(topic("t")) if e.name == "0"][0])
-    for view in ("0@latest", "0@0..", "0.json"):
+    for view, size in ("0@latest", 0), ("0@0..", 2), ("0.json", len(read("t/0.json"))):
         st = os.stat(topic("t/" + view))
-        assert_eq((0, 0), (st.st_size, st.st_blocks), view)
+        assert_eq((size, min(size, 1)), (st.st_size, st.st_blocks), view)

@@ -63,7 +63,7 @@ def check_opens():
         append("t/0", b"later\n")
         after = unsized(name)
         with opened(topic(name), os.O_RDONLY) as new:
-            assert_eq(0, os.stat(topic(name)).st_size, "stat computes no size")
+            assert_eq(len(after), os.stat(topic(name)).st_size, "archivers trust stat")
             assert_eq(after[-9:], os.pread(new, 99, len(after) - 9), "pread needs no fstat")
             assert_eq(len(before), os.lseek(old, 0, os.SEEK_END))
             assert_eq(5, os.lseek(old, 5, os.SEEK_DATA))
