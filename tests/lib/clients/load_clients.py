@@ -229,12 +229,12 @@ def shipper(name, mount):
 
 def accept(mount, records):
     for r in records:
-        note("leased", r["partition"], r["offset"], r["value"])
+        note("leased", r["partition"], r["offset"], r["value"], r["lease"], time.monotonic())
     with open(f"{mount}/groups/{QUEUE}/ack", "wb", buffering=0) as ack:
         ack.write("".join(f"accept txn {r['partition']} {r['offset']} lease={r['lease']}\n"
                           for r in records).encode())
     for r in records:
-        note("accepted", r["partition"], r["offset"], r["value"])
+        note("accepted", r["partition"], r["offset"], r["value"], r["lease"], time.monotonic())
 
 
 def worker(name, mount):

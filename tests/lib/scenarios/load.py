@@ -166,14 +166,17 @@ class Load:
                    if where[0] == "txn" and log)
 
     def check_queue(self):
-        """Each record was leased, and at most one worker was told that it has accepted it."""
-        counts = {"leased": collections.Counter(), "accepted": collections.Counter()}
-        for kind, *record in (e for c in self.of("worker") for e in c.events()):
-            counts[kind][tuple(record)] += 1
+        """Each record was leased, and no accept succeeded before its last lease. An earlier lease
+        can succeed afterward, because it counts as a repetition."""
+        seen = {"leased": collections.defaultdict(list), "accepted": collections.defaultdict(list)}
+        for kind, *record, token, when in (e for c in self.of("worker") for e in c.events()):
+            seen[kind][tuple(record)].append((int(token, 16), float(when)))
         records = {(str(p), str(offset), value) for (name, p), log in self.logs.items()
                    if name == "txn" for offset, value in enumerate(log)}
-        assert_eq(set(), records ^ counts["leased"].keys(), "records that the queue lost or added")
-        assert_eq([], [r for r, cnt in counts["accepted"].items() if cnt > 1], "accepted twice")
+        assert_eq(set(), records ^ seen["leased"].keys(), "records that the queue lost or added")
+        assert_eq([], [r for r, accepts in seen["accepted"].items()
+                       if min(when for _, when in accepts) < max(seen["leased"][r])[1]],
+                  "accepted before the last lease")
 
     def check_order(self):
         """The records of each client have rising numbers in every partition."""
