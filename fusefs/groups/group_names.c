@@ -14,6 +14,7 @@
 #include "daemon/core/backend/backend_topics.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/listing.h"
+#include "fusefs/probe.h"
 #include "fusefs/session.h"
 #include "lib/base/name.h"
 #include "lib/protocol/group_list.h"
@@ -59,13 +60,6 @@ mode_t group_mode(const struct where *w)
 	}
 }
 
-/* Whether tools try to open this name in directories that they visit: ripgrep, fd and rsync -F
- * read dot files, backup programs read CACHEDIR.TAG, and git reads HEAD to find a repository. */
-static bool is_probe(const char *name)
-{
-	return *name == '.' || !strcmp(name, "CACHEDIR.TAG") || !strcmp(name, "HEAD");
-}
-
 /* A group has no batch format, so that suffix is part of the topic's name. */
 static enum view_format cut_format(const char *name, size_t *len)
 {
@@ -108,7 +102,7 @@ static int find_stream(struct fs *fs, const struct where *dir, const char *name,
 	}
 	snprintf(topic, sizeof(topic), "%.*s", (int)len, name);
 	if (topic_name_check(topic) || group_is_misnamed(fs, name) ||
-	    (is_probe(name) && !host_topic_find(fs->host, topic)))
+	    (name_is_probe(name) && !host_topic_find(fs->host, topic)))
 		return -ENOENT;
 	return node_new(fs, &w, &view, name, ret_id);
 }

@@ -1,6 +1,7 @@
 /*
  * Records failed opens and writes in the `control` of their transaction; see transaction_guard.h.
  */
+#include "fusefs/probe.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/transactions/transaction_guard.h"
 
@@ -53,17 +54,13 @@ void transaction_guard_reject(struct fs *fs, const struct handle *h, int err)
 	transaction_guard_lose(fs, h, err);
 }
 
-/* A lookup does not show what it is for, but these directories have only files to write. If the
- * last name of a path is missing, a shell also tries to create it. */
-static bool is_open_to_write(const struct fs_req *req, enum node_kind kind, int err)
+/* A lookup does not show what it is for, but a program has little else to look for here. */
+static bool is_open_to_write(const struct fs_req *req, enum node_kind kind)
 {
-	if (kind == NODE_TRANSACTION || kind == NODE_TRANSACTION_CONTROL ||
-	    kind == NODE_TRANSACTION_STATE)
-		return false;
 	if (req->in.op == FS_LOOKUP)
-		return err != -ENOENT || kind == NODE_TRANSACTION_TOPICS ||
-		       kind == NODE_TRANSACTION_OFFSETS;
-	return req->in.op != FS_OPEN || (req->in.flags & O_ACCMODE) != O_RDONLY;
+		return !name_is_probe(req->in.name);
+	return kind != NODE_TRANSACTION_CONTROL && kind != NODE_TRANSACTION_STATE &&
+	       (req->in.op != FS_OPEN || (req->in.flags & O_ACCMODE) != O_RDONLY);
 }
 
 void transaction_guard_fail_open(const struct fs_req *req, int err)
@@ -75,7 +72,7 @@ void transaction_guard_fail_open(const struct fs_req *req, int err)
 	/* The kernel or the program repeats the call after ESTALE and EINTR. */
 	if ((op != FS_LOOKUP && op != FS_OPEN && op != FS_CREATE && op != FS_MKNOD) ||
 	    err == -ESTALE || err == -EINTR || !node_find(req->fs, req->in.node, &w) ||
-	    !w.transaction || !is_open_to_write(req, w.kind, err))
+	    !w.transaction || !is_open_to_write(req, w.kind))
 		return;
 	id = (struct word){ w.transaction->name, strcspn(w.transaction->name, "@") };
 	LIST_FOREACH(pos, &req->fs->handles) {

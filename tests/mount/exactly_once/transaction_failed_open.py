@@ -28,9 +28,9 @@ def work() -> None:
     make_group("g", "commit=manual")
     os.mkdir(ID)
     with opened(ID + "/control", os.O_RDWR) as control:
-        check(control, "ENOENT", "topics/missing/0")
-        check(control, "ENOENT", "offsets/missing")
-        check(control, "ENOENT", "topics/out/7")
+        for name in ("topics/missing/0", "offsets/missing", "topics/out/7", "topic/out/0",
+                     "topics/out/keys/k/all"):
+            check(control, "ENOENT", name)
         for name in () if IS_THIN else ("read-only", "closed"):
             check(control, "EACCES", f"topics/{name}/0")
     assert b"1" not in get("g/offsets/in/0").encode()
@@ -48,7 +48,8 @@ with Broker():
         as_user(ANNA, work)
     with opened(ID + "/control", os.O_RDWR) as fd:
         os.write(fd, b"begin\n")
-        assert not os.path.exists(ID + "/topics/out/7")
+        for name in ".git", "topics/.git", "topics/HEAD", "topics/out/HEAD":
+            assert not os.path.exists(f"{ID}/{name}")
         if not IS_THIN:
             as_user(BOB, assert_errno, "ENOENT", write, "topics/missing/0", b"")
         write("topics/out/0", b"bill\n")
