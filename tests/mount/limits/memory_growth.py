@@ -143,7 +143,8 @@ def incomplete_lines():
 
 
 def held_lines():
-    with many_open(topic("t/config"), os.O_WRONLY, lambda fd: os.write(fd, b"x" * 100000)):
+    piece = b"retention.ms=" + b" " * 100000
+    with many_open(topic("t/config"), os.O_WRONLY, lambda fd: os.write(fd, piece)):
         await_problem("memory-exhausted", "brokers/1")
         yield
 
