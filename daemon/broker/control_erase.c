@@ -115,8 +115,8 @@ static int find_tombstone(struct pending_erase *e, struct record_key key, struct
 	r = part_key_last(e->part, key, &last);
 	if (r == -ENODATA || (!r && last->recs->value_len != RECORD_NULL))
 		return why_fail(why, -EBUSY,
-				"the key's newest record in this mirror is no tombstone: erase or "
-				"delete the key in the source, and repeat this once it is copied");
+				"the key's newest record in this mirror is not a tombstone: erase "
+				"or delete the key in the source, and repeat this after the copy");
 	if (r)
 		return r == -EAGAIN ? r : why_fail(why, r, "%s", part_error(e->part, r));
 	e->tombstone.offset = last->recs->offset;
