@@ -769,13 +769,15 @@ static struct word take_word(struct word *line)
 static int check_create(struct word args, struct be_why *why)
 {
 	const struct word name = take_word(&args);
+	const int r = topic_name_check_len(name.text, name.len);
 	char lines[LINE_START_MAX];
 
+	if (r == -ENAMETOOLONG)
+		return why_fail(why, r, "a topic name is limited to %d characters", TOPIC_NAME_MAX);
 	/* "." and ".." can still become valid names. */
-	if (name.len && topic_name_check_len(name.text, name.len) &&
-	    (args.len || name.len > 2 || word_trim(name, ".").len))
-		return sentence_refuse(why->text, "invalid topic name \"%.*s\"",
-				       (int)MIN(name.len, (size_t)64), name.text);
+	if (r && (args.len || name.len > 2 || word_trim(name, ".").len))
+		return why_fail(why, r, "invalid topic name \"%.*s\"",
+				(int)MIN(name.len, (size_t)64), name.text);
 	args.len = MIN(args.len, sizeof(lines));
 	for (size_t i = 0; i < args.len; i++)
 		lines[i] = isspace((unsigned char)args.text[i]) ? '\n' : args.text[i];

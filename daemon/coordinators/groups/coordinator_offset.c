@@ -236,10 +236,11 @@ static int check_successor(struct coord_group *g, const struct be_partition *p, 
 {
 	if (!group_doubt_commit(g->core, p->topic->id, p->number, offset))
 		return 0;
-	return why_fail(why, -ESTALE,
-			"%.128s was deleted and created again after a member received its records: "
-			"process the records of the new topic, and commit again",
-			p->topic->name);
+	return why_fail(
+		why, -ESTALE,
+		"%.128s was deleted and created again, or restored, after a member received "
+		"its records: process the records that it has now, and commit again",
+		p->topic->name);
 }
 
 /* Checks every partition, so that one error is enough for all of them. */

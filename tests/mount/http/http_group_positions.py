@@ -97,6 +97,7 @@ def replaced_topic():
         make_topic("again")
         append("again/0", f"{value}\nx\ny\n".encode())
         assert_eq(value, poll("again", "&max_messages=1" + more))
+    assert_errno("ESTALE", put, "again/commit", "again 0 1\n")
     # A topic that is restored from the trash keeps its committed offsets.
     put("again/commit", "again 0 1\n")
     trash = MNT + "/trash/topics/"
@@ -106,6 +107,7 @@ def replaced_topic():
     os.rename(trash + entry, topic("again"))
     assert_eq("xy", poll("again", "&decode=true"))
     append("again/0", b"z\n")
+    assert_errno("ESTALE", put, "again/commit", "again 0 3\n")
     put("again/commit", "again 0 3\n")
     assert_eq("z", poll("again", "&decode=true"))
 

@@ -14,8 +14,11 @@ def check_files():
     os.mkdir(mirror.path("transactions/x"))
     with opened(mirror.path("transactions/x/control"), os.O_RDWR) as control:
         os.write(control, b"begin\n")
-        mirror.append("transactions/x/topics/local/0", b"x\n")
         assert_errno("EROFS", mirror.append, "transactions/x/topics/t/0", b"x\n")
+        assert_errno("ECANCELED", os.write, control, b"commit\n")
+        os.write(control, b"abort\n")
+        os.write(control, b"begin\n")
+        mirror.append("transactions/x/topics/local/0", b"x\n")
         os.write(control, b"commit\n")
 
 
