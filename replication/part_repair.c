@@ -417,7 +417,8 @@ void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t
 	buf_init(&b);
 	/* Blocking is acceptable, because repair requests are small and rare. */
 	was = part_may_block(all, true);
-	r = lags ? -ENODATA : export_committed(p, offset, &b) ?: announce_purge(p, node, offset, &b);
+	r = lags ? -ENODATA : export_committed(p, offset, &b);
+	r = r ?: announce_purge(p, node, offset, &b);
 	part_may_block(all, was);
 	if (r == -ENODATA || r == -ESTALE || (r == -EIO && offset >= p->log->start_offset)) {
 		buf_reset(&b);

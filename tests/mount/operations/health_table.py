@@ -33,7 +33,7 @@ assert_eq(set(), set(levels.items()) ^ set(alerts), "names and levels of the ale
 
 # Only the data of an older release has `logins-open`, so the golden cases count too.
 tested = set()
-for case in cases.find(SOURCE + "/tests/mount") + cases.find(SOURCE + "/tests/golden"):
+for case in cases.find(SOURCE + "/tests/mount/") + cases.find(SOURCE + "/tests/golden"):
     code = text_of(case.file)
     tested |= (set(re.findall(r'await_problem\(\s*"([a-z-]+)"', code))
                & set(re.findall(r'await_clear\(\s*"([a-z-]+)"', code)))
