@@ -194,7 +194,7 @@ test: setup-test ## run the fixed set of tests; [SEED=1]
 
 test-slow: setup-slow ## run the slow mount cases, linters, sanitizers, fuzzers and faults; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount
-	@$(SHORT) --omitted mount tidy unit fuzz sim fault
+	@$(SHORT) --omitted mount golden tidy unit fuzz sim fault
 
 test-all: setup-slow ## cover `test` and `test-slow`, in less time than both; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount
