@@ -415,13 +415,16 @@ static int read_log(struct be_partition *part, struct part_cursor *cursor, struc
  * the saved tail is part of those lines and is dropped. */
 static void settle(struct producers *all, struct producer *p)
 {
-	if (p->s.at.pos != p->be.size - p->tail.len)
+	const bool has_moved = p->s.at.pos != p->be.size - p->tail.len;
+
+	if (has_moved)
 		buf_reset(&p->tail);
 	p->mark = p->s.safe;
 	p->be.size = p->s.at.pos + p->tail.len;
 	p->is_behind = false;
 	producers_charge(p);
-	if (!is_scanned_at_open(all) || p->s.at.end != part_view(p->be.part)->end)
+	/* The record must have the new position before those lines are deleted. */
+	if (has_moved || !is_scanned_at_open(all) || p->s.at.end != part_view(p->be.part)->end)
 		put_dirty(all, p);
 	producers_mark_current(p);
 }

@@ -75,6 +75,13 @@ with Broker() as broker:
               [line for line in lines if line != b"other\n"])
     broker.restart()
     assert_eq(len(SOURCE), os.stat(FILE).st_size)
+    # A position that recovery has found at the end of the log outlives those records.
+    append("t/producers/a log", b"last\n")
+    for _ in range(2):
+        broker.kill()
+        broker.start()
+        assert_eq(len(SOURCE) + len(b"last\n"), os.stat(FILE).st_size)
+        take_away()
     broker.stop()
     done = subprocess.run([TOPICFS, "verify", DATA], stdout=subprocess.PIPE, check=False)
     assert_eq(0, done.returncode, done.stdout)
