@@ -536,7 +536,7 @@ enum part_until {
 	PART_TAKEN,	 /* acks=0 */
 	PART_WRITTEN,	 /* acks=1: in the leader's log */
 	PART_COMMITTED,	 /* acks=all: on all in-sync replicas, and synced if the topic syncs */
-	PART_STABLE,	 /* fsync: synced to disk on all in-sync replicas */
+	PART_STABLE,	 /* fsync: committed and synced, even if the topic does not sync */
 	PART_REPLICATED, /* write() to a topic that syncs: in the logs of all in-sync replicas */
 };
 

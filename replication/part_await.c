@@ -33,8 +33,8 @@ bool part_is_durable(const struct be_partition *p, enum part_until until, int64_
 	PRE(until == PART_COMMITTED || until == PART_STABLE);
 	if (!p->replica)
 		return !part_must_sync(p, until, end);
-	return is_leader(p) &&
-	       (until == PART_STABLE ? p->replica->r.synced : p->replica->r.watermark) >= end;
+	return is_leader(p) && (until == PART_STABLE ? replica_stable_end(&p->replica->r)
+						     : p->replica->r.watermark) >= end;
 }
 
 /* Returns -EINPROGRESS, 0 if nothing is left to sync, or -ENOMEM. */

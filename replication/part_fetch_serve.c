@@ -8,7 +8,8 @@
  * Each message costs both brokers a system call and often a wake-up, so two kinds are saved:
  *
  * - If only a sync can commit the records, a *patient* response lets the follower acknowledge the
- *   records and their sync with one fetch.
+ *   records and their sync with one fetch. It does not wait for a slow sync that the others can
+ *   commit without.
  * - A follower without readers does not need a new high watermark yet. Its update is *deferred*
  *   until this broker sends records of any partition, or the follower fetches for a reader.
  */

@@ -17,6 +17,8 @@
 #define REPORT_MS 500
 /* A follower gets each high watermark at once for this long after it has had a reader. */
 #define READ_MS 10000
+/* If the other replicas can commit without its sync, a follower delays its fetch only this long. */
+#define PATIENCE_MS 3
 /* The size of part_replica.ends. */
 #define END_CNT 32U
 
@@ -119,7 +121,7 @@ void part_report_log(struct part_replica *pr)
 bool part_replica_acknowledge(struct part_replica *pr, enum part_until until, int64_t end)
 {
 	if (until == PART_STABLE)
-		return pr->r.synced >= end;
+		return replica_stable_end(&pr->r) >= end && replica_is_flushed(&pr->r, end);
 	if (!replica_is_flushed(&pr->r, end))
 		return false;
 	if (until != PART_REPLICATED)
@@ -141,6 +143,8 @@ static void begin_sync(struct part_replica *pr)
 	r = store_fsync(all->store, pr->part->log, all->events.now_ms(all->events.ctx),
 			completion_id(&pr->sync_wait.done));
 	pr->is_syncing = replica_wait_begin(pr, r);
+	if (pr->is_syncing && pr->r.set.slack && !replica_leads(&pr->r))
+		timer_arm(all->timers, &pr->patience, all->timers->now_ms + PATIENCE_MS);
 	if (!r)
 		part_report_log(pr);
 }
@@ -451,10 +455,23 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 /* Whether on_synced() will send the next fetch, which then acknowledges the records as well. */
 static bool defers_fetch(struct part_replica *pr, const struct replica_answer *a)
 {
-	if (!a->is_patient || pr->is_far_behind || !replica_wants_sync(&pr->r))
+	if (!a->is_patient || pr->is_far_behind || !replica_wants_sync(&pr->r) ||
+	    (pr->is_sync_slow && pr->r.set.slack))
 		return false;
 	begin_sync(pr);
 	return pr->is_syncing;
+}
+
+/* The leader may be waiting for a deferred fetch. */
+static void on_slow_sync(struct timer *t)
+{
+	struct part_replica *pr = CONTAINER_OF(t, struct part_replica, patience);
+
+	if (pr->is_sync_slow)
+		return;
+	pr->is_sync_slow = true;
+	pr->asked_ms = INT64_MIN;
+	part_replica_touch(pr);
 }
 
 void part_on_records(struct be_partition *p, uint32_t node, const struct replica_answer *a,
@@ -517,7 +534,9 @@ static void follow(struct part_replica *pr)
 	int64_t end = pr->part->log->next_offset;
 	int32_t last;
 
-	if (replica_set_needs_claims(&pr->r.set) && all->mono_ms - pr->claimed_ms >= REPORT_MS &&
+	/* The winner is no longer marked, so later elections rely on what it has synced. */
+	if (replica_set_needs_claims(&pr->r.set) && !replica_wants_sync(&pr->r) &&
+	    all->mono_ms - pr->claimed_ms >= REPORT_MS &&
 	    (pr->asked_ms == INT64_MIN || part_replica_may_retry(pr)) && !last_epoch(pr, &last)) {
 		pr->claimed_ms = all->mono_ms;
 		/* Only an empty blank replica reports -1. One with records fetched them from
@@ -594,6 +613,8 @@ static void on_synced(struct part_replica *pr)
 {
 	part_replica_touch(pr);
 	pr->is_syncing = false;
+	pr->is_sync_slow &= timer_due_ms(&pr->patience) == INT64_MAX;
+	timer_cancel(&pr->patience);
 	if (!pr->part->log)
 		return;
 	/* Report the sync at once, unless the next fetch is about to be sent anyway. */
@@ -647,6 +668,7 @@ struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnati
 	pr->full_ms = pr->read_ms = INT64_MIN / 2;
 	pr->matched_epoch = -1;
 	pr->cut_offset = INT64_MAX;
+	pr->patience.fire = on_slow_sync;
 	list_init(&pr->hosted);
 	list_init(&pr->due);
 	list_init(&pr->tended);
@@ -775,6 +797,7 @@ void part_replica_free(struct part_replica *pr, int err)
 	part_look_free(pr);
 	part_lead_end(pr);
 	part_sure_end(pr);
+	timer_cancel(&pr->patience);
 	list_remove(&pr->link);
 	list_remove(&pr->hosted);
 	list_remove(&pr->due);

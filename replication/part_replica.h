@@ -101,6 +101,9 @@ struct part_replica {
 	bool is_dropping;	 /* the store still has the log of a replica that has moved away */
 	bool told_full;		 /* the last fetch reported a full disk */
 	bool is_syncing;
+	/* Follower: a sync has outlasted the timer, and none has been faster since. */
+	bool is_sync_slow;
+	struct timer patience;
 	bool is_far_behind; /* the leader has committed more: the next answer is due at once */
 	bool is_current;    /* caught up with a high watermark in this run, or is the leader */
 	bool is_settled;    /* is_current, and that leader knew of all committed records */

@@ -81,6 +81,11 @@ int part_tier_check_follower(struct be_partition *p, int64_t leader_start)
 
 /* ---- Continuing from the extent ---- */
 
+bool part_tier_may_upload(struct be_partition *p, int64_t end)
+{
+	return part_sync_copies(p, end) && p->replica->r.synced >= end;
+}
+
 bool part_must_download(const struct be_partition *p)
 {
 	const struct tier_extent *e = p->must_resume ? part_remote(p) : NULL;

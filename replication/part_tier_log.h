@@ -19,6 +19,8 @@
 void part_tier_refresh(struct be_partition *p);
 /* Call before this broker first acts as the leader in an epoch. The log must be open. */
 void part_tier_take_over(struct be_partition *p);
+/* Whether every in-sync replica has synced the records before `end`. If not, requests that. */
+bool part_tier_may_upload(struct be_partition *p, int64_t end);
 /* Whether part_download() must fill the log before part_resume(). */
 bool part_must_download(const struct be_partition *p);
 /* Appends a decoded block to the log, which is emptied before the first one. Blocking. */

@@ -104,7 +104,7 @@ static bool choose_longest_log(const struct metadata_partition *mp, const struct
 	return true;
 }
 
-/* Every survivor has all synced records, so the other ISR members need not report. */
+/* One of the survivors has all synced records, so the other ISR members need not report. */
 static bool choose_survivor(const struct cluster *c, const struct metadata_topic *mt,
 			    const struct metadata_partition *mp, const struct claims *all,
 			    uint32_t *ret_node)

@@ -258,6 +258,7 @@ static void send_propose(void *ctx, struct be_partition *p, const struct replica
 		[REPLICA_DROP] = METADATA_INSYNC_DROP,
 		[REPLICA_FLUSHED] = METADATA_INSYNC_FLUSHED,
 		[REPLICA_TRIM] = METADATA_INSYNC_TRIM,
+		[REPLICA_QUORUM] = METADATA_INSYNC_QUORUM,
 	};
 	struct cluster *c = cluster_of(ctx);
 	struct metadata_insync change = { .partition = p->number,
@@ -271,6 +272,8 @@ static void send_propose(void *ctx, struct be_partition *p, const struct replica
 				    .version = what->version,
 				    .node = what->node };
 
+	if (what->what == REPLICA_QUORUM)
+		change.node = what->quorum.members | (uint32_t)what->quorum.slack << 8;
 	if (what->what != REPLICA_LEAD) {
 		memcpy(change.topic_id, p->topic->id, 16);
 		if (c->changes.len < COLLECTED_MAX * sizeof(change))
@@ -365,6 +368,8 @@ static void fill_set(const struct metadata *md, const struct metadata_topic *mt,
 				     .version = mp->version,
 				     .min_insync = metadata_min_insync(mt, number),
 				     .cnt = mp->replica_cnt,
+				     .slack = mp->slack,
+				     .wanted_slack = metadata_wanted_slack(md, mt, mp),
 				     .trim_epoch = mp->trim_epoch,
 				     .trim_offset = mp->trim_offset };
 	ret->awaits_flush = mp->flush == METADATA_FLUSH_PENDING;

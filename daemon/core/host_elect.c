@@ -19,7 +19,6 @@ bool host_choose_leader(struct host *host, const struct metadata_topic *mt, uint
 	const struct be_topic *t = host_stored_topic(host, mt->id);
 	bool is_blank = t && partition < t->part_cnt && part_is_blank(t->parts[partition]);
 	uint32_t self = host->options->node, survivor = 0;
-	uint8_t survivors = metadata_survivors(host_metadata(host), mp);
 
 	*ret = (struct metadata_cmd){ .kind = METADATA_ELECT,
 				      .partition = partition,
@@ -28,7 +27,8 @@ bool host_choose_leader(struct host *host, const struct metadata_topic *mt, uint
 	if (mp->leader)
 		return mp->leader != mp->replicas[0] && can_lead(host, ret, mp->replicas[0]);
 	for (unsigned i = 0; i < mp->replica_cnt; i++)
-		if (survivors >> i & 1 && (!survivor || mp->replicas[i] == self))
+		if ((mp->in_sync & mp->has_synced) >> i & 1 &&
+		    (!survivor || mp->replicas[i] == self) && can_lead(host, ret, mp->replicas[i]))
 			survivor = mp->replicas[i];
 	if (survivor && can_lead(host, ret, survivor))
 		return true;

@@ -357,7 +357,7 @@ static void await_replicas(struct tier_job *j)
 {
 	struct upload *u = upload_of(j);
 
-	if (part_sync_copies(j->part, u->target))
+	if (part_tier_may_upload(j->part, u->target))
 		upload_choose_name(j);
 	else if (host_round_ms(j->all->host) - u->began_ms >=
 		 j->all->host->options->config.request_timeout_ms)

@@ -205,7 +205,7 @@ static void put_members(struct buf *b, const struct raft_members *m)
 
 static void put_insync(struct buf *b, const struct metadata_cmd *c)
 {
-	static const char *const names[] = { "join", "drop", "flushed", "trim" };
+	static const char *const names[] = { "join", "drop", "flushed", "trim", "quorum" };
 	struct metadata_insync change;
 
 	put_name(b, "changes");
@@ -213,7 +213,12 @@ static void put_insync(struct buf *b, const struct metadata_cmd *c)
 	for (unsigned i = 0; i < c->insync_cnt; i++) {
 		metadata_get_insync(c, i, &change);
 		buf_printf(b, "%s{\"change\":\"%s\"", i ? "," : "", names[change.what]);
-		put_i64(b, "node", change.node);
+		if (change.what == METADATA_INSYNC_QUORUM) {
+			put_i64(b, "members", change.node & 0xff);
+			put_i64(b, "slack", change.node >> 8);
+		} else {
+			put_i64(b, "node", change.node);
+		}
 		put_id(b, "topic_id", change.topic_id);
 		put_i64(b, "partition", change.partition);
 		put_i64(b, "epoch", change.epoch);

@@ -54,7 +54,7 @@ enum metadata_duty {
 enum metadata_flush {
 	METADATA_FLUSH_OFF,
 	METADATA_FLUSH_PENDING,	 /* older records may still be unsynced */
-	METADATA_FLUSH_COMPLETE, /* every ISR member has synced every committed record */
+	METADATA_FLUSH_COMPLETE, /* the ISR has synced every committed record, but for its slack */
 };
 
 /*
@@ -70,6 +70,7 @@ struct metadata_partition {
 	uint8_t leaving;    /* goes when enough others are in sync */
 	uint8_t has_synced; /* is marked, but has kept all that it had synced */
 	uint8_t flush;	    /* enum metadata_flush */
+	uint8_t slack;	    /* at most this many ISR members have not synced a committed record */
 	uint32_t leader;    /* node; 0: none */
 	int32_t epoch;	    /* rises with each leader, and when a replica is added */
 	uint32_t version;   /* rises with each change of anything here, and when a replica starts */
@@ -432,7 +433,11 @@ uint64_t metadata_owned(const struct metadata *md, uint32_t uid, enum metadata_o
 uint32_t metadata_kept_cnt(const struct metadata *md, uint32_t node);
 /* Of a topic of a cluster: how many replicas have to be in sync for appends to be taken. */
 unsigned metadata_min_insync(const struct metadata_topic *t, uint32_t partition);
-/* The live ISR members that have lost nothing but their page cache. */
+/* The slack that the settings allow the partition's current ISR. */
+uint8_t metadata_wanted_slack(const struct metadata *md, const struct metadata_topic *t,
+			      const struct metadata_partition *p);
+/* The live ISR members that have lost nothing but their page cache, or 0 if they are too few to
+ * have all synced records. */
 uint8_t metadata_survivors(const struct metadata *md, const struct metadata_partition *p);
 /* For a message that has named a missing broker: the cost of continuing without it, and the remedy.
  * NULL if the partition has no survivor, so that any record is at risk. */

@@ -424,7 +424,7 @@ static int get_insync(struct cursor *c, struct metadata_cmd *cmd)
 	if (c->err)
 		return -EBADMSG;
 	for (unsigned i = 0; i < cmd->insync_cnt; i++)
-		if (cmd->insync[(i + 1) * METADATA_INSYNC_LEN - 1] > METADATA_INSYNC_TRIM)
+		if (cmd->insync[(i + 1) * METADATA_INSYNC_LEN - 1] > METADATA_INSYNC_QUORUM)
 			return -EPROTONOSUPPORT;
 	return 0;
 }

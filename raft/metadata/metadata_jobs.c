@@ -222,6 +222,7 @@ static void assign(struct metadata *md, const struct metadata_assign *a)
 
 	*p = (struct metadata_partition){ .leader = old.leader,
 					  .flush = old.flush,
+					  .slack = old.slack,
 					  .trim_epoch = old.trim_epoch,
 					  .trim_offset = old.trim_offset,
 					  /* A follower must know the new replica list. */

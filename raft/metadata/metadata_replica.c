@@ -13,7 +13,8 @@
  * the ISR shrinks only if enough live, unmarked members remain. A replica is *marked* if it may
  * have lost records when it starts. The mark is cleared when the leader reports that it has caught
  * up. A leader's report carries the epoch and version that it knew, and is ignored if either has
- * changed.
+ * changed. While a partition has *slack*, only such a report removes a member of its ISR; see
+ * docs/internals/replication.md#syncing.
  *
  * Some rules look minor, but a model of this protocol lost records without them.
  */
@@ -122,10 +123,8 @@ static bool metadata_topic_syncs(const struct metadata *md, const struct metadat
 }
 
 /* A static default of flush.messages does not count. */
-static bool syncs_each_record(const struct metadata *md, const struct metadata_topic *t)
+static bool flushes_each_record(const struct metadata *md, const struct metadata_topic *t)
 {
-	if (metadata_topic_syncs(md, t))
-		return true;
 	if (t->is_internal || metadata_version(md) < SINCE_SURVIVORS)
 		return false;
 	if (t->own.set[TOPIC_FLUSH_MESSAGES])
@@ -137,15 +136,49 @@ static bool syncs_each_record(const struct metadata *md, const struct metadata_t
 	return false;
 }
 
+static bool is_spare(const struct metadata *md, const struct metadata_topic *t,
+		     const struct metadata_partition *p, unsigned idx);
+
+uint8_t metadata_wanted_slack(const struct metadata *md, const struct metadata_topic *t,
+			      const struct metadata_partition *p)
+{
+	const unsigned cnt = cnt_of(p->in_sync), quorum = MAX(min_insync(t, p), cnt / 2 + 1);
+
+	if (quorum >= cnt || p->flush != METADATA_FLUSH_COMPLETE ||
+	    metadata_version(md) < SINCE_SYNC_QUORUM || flushes_each_record(md, t))
+		return 0;
+	/* drop_spare() waits until the slack is gone. */
+	for (unsigned i = 0; p->replica_cnt > metadata_factor(md, t) && i < p->replica_cnt; i++)
+		if (p->replicas[i] != p->leader && is_spare(md, t, p, i))
+			return 0;
+	return (uint8_t)(cnt - quorum);
+}
+
+/* More slack only makes an election wait for more members, so it needs no report. Returns whether
+ * the partition has changed, or its leader must lower the slack. */
+static bool raise_slack(const struct metadata *md, const struct metadata_topic *t,
+			struct metadata_partition *p)
+{
+	const uint8_t wanted = metadata_wanted_slack(md, t, p);
+
+	if (wanted <= p->slack || metadata_fit(md, p) != p->in_sync)
+		return wanted < p->slack;
+	p->slack = wanted;
+	p->version++;
+	return true;
+}
+
 bool metadata_update_flush(const struct metadata *md, const struct metadata_topic *t)
 {
-	bool is_on = syncs_each_record(md, t), has_changed = false;
+	bool is_on = metadata_topic_syncs(md, t) || flushes_each_record(md, t), has_changed = false;
 
 	for (uint32_t i = 0; t->partitions && i < t->partition_cnt; i++) {
 		struct metadata_partition *p = &t->partitions[i];
 
-		if (is_on == (p->flush != METADATA_FLUSH_OFF))
+		if (is_on == (p->flush != METADATA_FLUSH_OFF)) {
+			has_changed |= raise_slack(md, t, p);
 			continue;
+		}
 		p->flush = is_on ? METADATA_FLUSH_PENDING : METADATA_FLUSH_OFF;
 		/* This invalidates a leader's report that is still in flight. */
 		p->version++;
@@ -156,7 +189,9 @@ bool metadata_update_flush(const struct metadata *md, const struct metadata_topi
 
 uint8_t metadata_survivors(const struct metadata *md, const struct metadata_partition *p)
 {
-	return live(md, p, p->in_sync & p->has_synced);
+	const uint8_t survivors = live(md, p, p->in_sync & p->has_synced);
+
+	return cnt_of(survivors) > p->slack ? survivors : 0;
 }
 
 const char *metadata_risk(const struct metadata *md, const struct metadata_topic *t,
@@ -286,7 +321,8 @@ static bool drop_spare(const struct metadata *md, const struct metadata_topic *t
 		       struct metadata_partition *p)
 {
 	for (unsigned i = p->replica_cnt; i-- > 0;) {
-		if (p->replicas[i] == p->leader || !is_spare(md, t, p, i))
+		if (p->replicas[i] == p->leader || (p->slack && p->in_sync >> i & 1) ||
+		    !is_spare(md, t, p, i))
 			continue;
 		metadata_drop_replica(p, i);
 		return true;
@@ -324,10 +360,12 @@ void metadata_settle(struct metadata *md, const struct metadata_topic *t,
 
 	/* Drop dead and marked members from the ISR if enough others are in sync. */
 	fit = metadata_fit(md, p);
-	if (fit != p->in_sync && cnt_of(fit) >= MAX(min_insync(t, p), unasked_min(md))) {
+	if (fit != p->in_sync && !p->slack &&
+	    cnt_of(fit) >= MAX(min_insync(t, p), unasked_min(md))) {
 		p->in_sync = fit;
 		p->version++;
 	}
+	raise_slack(md, t, p);
 }
 
 /* Each attempt starts at the next broker. */
@@ -477,15 +515,33 @@ static void end_session(struct metadata *md, const struct metadata_cmd *cmd)
 	}
 }
 
-/* Applies what a leader reports about its log. Returns false if the report is outdated. */
-static bool take_report(const struct metadata *md, struct metadata_partition *p,
-			const struct metadata_insync *c)
+static bool take_quorum(struct metadata *md, const struct metadata_topic *t,
+			struct metadata_partition *p, const struct metadata_insync *c)
 {
+	const uint8_t members = (uint8_t)c->node & p->in_sync;
+
+	if (c->version != p->version || !(members & metadata_replica(p, p->leader)) ||
+	    (members != p->in_sync && cnt_of(metadata_fit(md, p) & members) < min_insync(t, p)))
+		return false;
+	p->in_sync = members;
+	p->slack = MIN(p->slack, (uint8_t)(c->node >> 8));
+	p->version++;
+	metadata_settle(md, t, p);
+	return true;
+}
+
+/* Applies what a leader reports about its log. Returns false if the report is outdated. */
+static bool take_report(struct metadata *md, const struct metadata_topic *t,
+			struct metadata_partition *p, const struct metadata_insync *c)
+{
+	if (c->what == METADATA_INSYNC_QUORUM)
+		return take_quorum(md, t, p, c);
 	if (c->what == METADATA_INSYNC_FLUSHED) {
 		if (c->version != p->version || p->flush != METADATA_FLUSH_PENDING)
 			return false;
 		p->flush = METADATA_FLUSH_COMPLETE;
 		p->version++;
+		raise_slack(md, t, p);
 		return true;
 	}
 	if (metadata_version(md) < SINCE_RECORDED_TRIM ||
@@ -507,7 +563,7 @@ static bool change_insync(struct metadata *md, uint32_t leader, const struct met
 		return false;
 	p = &t->partitions[c->partition];
 	if (c->what >= METADATA_INSYNC_FLUSHED)
-		return c->epoch == p->epoch && leader == p->leader && take_report(md, p, c);
+		return c->epoch == p->epoch && leader == p->leader && take_report(md, t, p, c);
 	bit = metadata_replica(p, c->node);
 	if (c->epoch != p->epoch || c->version != p->version || leader != p->leader ||
 	    c->node == leader || !bit)
@@ -516,7 +572,7 @@ static bool change_insync(struct metadata *md, uint32_t leader, const struct met
 		/* Accept even a replica that has died since. The leader already counts it. */
 		add_to_isr(p, bit);
 	} else {
-		if (cnt_of(metadata_fit(md, p) & (uint8_t)~bit) < min_insync(t, p))
+		if (p->slack || cnt_of(metadata_fit(md, p) & (uint8_t)~bit) < min_insync(t, p))
 			return false;
 		p->in_sync &= (uint8_t)~bit;
 	}
@@ -552,7 +608,7 @@ static void lead(struct metadata *md, const struct metadata_cmd *cmd, struct met
 	/* After an unclean election the other replicas may have diverged. They rejoin the ISR when
 	 * they have caught up. */
 	if (cmd->kind == METADATA_ELECT && is_unfit)
-		p->in_sync = p->joined = 0;
+		p->in_sync = p->joined = p->slack = 0;
 	add_to_isr(p, bit);
 	set_leader(p, cmd->node);
 	/* Only synced records are uploaded. A sole replica is unfit if it has lost its disk. */

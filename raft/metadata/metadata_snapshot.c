@@ -77,6 +77,9 @@
  *   of version 17, which is written once a topic has erased a key: all of version 16, then the
  *   erasures, as docs/internals/disk-format.md describes
  *
+ *   of version 18, which a cluster writes once it has wire version 13: all of version 17, and each
+ *   partition ends with u8 slack
+ *
  * Version 2 is the payload alone. Version 1 had no groups, and ended with the forwarders. Every
  * version is still read.
  *
@@ -104,6 +107,7 @@
 #define SNAPSHOT_VERSION_SURVIVORS 15
 #define SNAPSHOT_VERSION_STATIC_SETTINGS 16
 #define SNAPSHOT_VERSION_ERASURES 17
+#define SNAPSHOT_VERSION_SLACK 18
 #define FLAG_ACCESS 1U
 #define FLAG_NEW_GATEWAYS 2U
 #define FLAG_PRODUCER 4U
@@ -232,6 +236,8 @@ static int get_tail(struct cursor *c, uint32_t version, struct metadata *md)
 /* Every release rejects a snapshot that an older version could have expressed. */
 static uint32_t version_of(const struct metadata *md)
 {
+	if (md->is_cluster && md->upgrade.version >= SINCE_SYNC_QUORUM)
+		return SNAPSHOT_VERSION_SLACK;
 	if (metadata_has_erased(md))
 		return SNAPSHOT_VERSION_ERASURES;
 	for (uint32_t i = 0; i < md->broker_cnt; i++)
@@ -261,6 +267,8 @@ static void put_partition(struct buf *out, uint32_t version, const struct metada
 	buf_put_u8(out, p->flush);
 	buf_put_le32(out, (uint32_t)p->trim_epoch);
 	buf_put_le64(out, (uint64_t)p->trim_offset);
+	if (version >= SNAPSHOT_VERSION_SLACK)
+		buf_put_u8(out, p->slack);
 }
 
 static void put_cluster(struct buf *out, uint32_t version, const struct metadata *md)
@@ -434,7 +442,10 @@ static int get_partition(struct cursor *c, uint32_t version, const struct metada
 		p->trim_epoch = (int32_t)cur_get_le32(c);
 		p->trim_offset = (int64_t)cur_get_le64(c);
 	}
-	if (p->has_synced & ~p->marked || p->flush > METADATA_FLUSH_COMPLETE || p->trim_offset < 0)
+	if (version >= SNAPSHOT_VERSION_SLACK)
+		p->slack = cur_get_u8(c);
+	if (p->has_synced & ~p->marked || p->flush > METADATA_FLUSH_COMPLETE ||
+	    p->trim_offset < 0 || p->slack >= REPLICA_MAX)
 		return -EBADMSG;
 	all = (uint8_t)((1U << cnt) - 1);
 	if (c->err || !p->in_sync || p->in_sync & ~p->joined ||
@@ -539,7 +550,7 @@ static int open_envelope(const uint8_t *data, size_t len, uint32_t *ret_version,
 	payload_len = cur_get_le64(&c);
 	if (c.err || magic != SNAPSHOT_MAGIC || !version)
 		return -EBADMSG;
-	if (version > SNAPSHOT_VERSION_ERASURES)
+	if (version > SNAPSHOT_VERSION_SLACK)
 		return -EPROTONOSUPPORT;
 	if (len < SNAPSHOT_HEAD_LEN + SNAPSHOT_SUM_LEN ||
 	    payload_len != len - SNAPSHOT_HEAD_LEN - SNAPSHOT_SUM_LEN ||

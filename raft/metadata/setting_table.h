@@ -195,7 +195,7 @@
 		  " number of partitions is then fixed") \
 	D(TOPIC_SYNC, sync, "sync", "log.sync", 12, AS_BOOL(true), SHARED(23, 12, HIGHER), \
 	  .is_not_kafkas = true, .page = "guarantees.md#durability", \
-	  .help = "Acknowledge and show a record only after every in-sync replica has synced it;" \
+	  .help = "Acknowledge and show a record only after a quorum of replicas has synced it;" \
 		  " with false, a power loss can lose acknowledged records") \
 	X(TOPIC_RESUMABLE_START, resumable_start, "resumable.start", 12, \
 	  AS_CHOICE(RESUMABLE_AUTO, "auto", "zero", "manual"), .is_not_kafkas = true, \

@@ -92,6 +92,48 @@ static void renew_goals(struct replica *r, int64_t now_ms)
 
 /* ---- High watermark ---- */
 
+/* A topic that stops syncing keeps its slack until every member has synced the committed records.
+ */
+static bool syncs(const struct replica *r)
+{
+	return r->syncs || r->set.slack;
+}
+
+static int64_t stable_of(const struct replica *r, unsigned i)
+{
+	return r->set.v[i].node == r->self ? r->stable : r->peers[i].stable;
+}
+
+/* The highest offset that all but q.slack of the members have synced. */
+static int64_t synced_by(const struct replica *r, struct replica_quorum q)
+{
+	int64_t best = -1;
+
+	for (unsigned i = 0; i < r->set.cnt; i++) {
+		unsigned behind = 0;
+
+		for (unsigned k = 0; k < r->set.cnt; k++)
+			behind += q.members >> k & 1 && stable_of(r, k) < stable_of(r, i);
+		if (q.members >> i & 1 && behind <= q.slack)
+			best = MAX(best, stable_of(r, i));
+	}
+	return best;
+}
+
+/* The syncs that a commit needs. A proposed replica may be a member already, and use up the slack.
+ */
+static int64_t synced_by_quorum(const struct replica *r)
+{
+	struct replica_quorum q = { .slack = MIN(r->set.slack, r->set.wanted_slack) };
+
+	if (r->flush_cnt == 1)
+		q.slack = 0;
+	for (unsigned i = 0; i < r->set.cnt; i++)
+		if (r->set.v[i].in_sync || r->peers[i].is_pending)
+			q.members |= (uint8_t)(1U << i);
+	return r->next.members ? MIN(synced_by(r, q), synced_by(r, r->next)) : synced_by(r, q);
+}
+
 /*
  * The high watermark waits for the ISR, and for a replica proposed for it, which may already be a
  * member and become the next leader. It also waits for a replica that keeps pace outside the ISR.
@@ -105,7 +147,7 @@ static void advance_watermark(struct replica *r)
 
 	if (!replica_leads(r))
 		return;
-	if (r->syncs || (r->flush_cnt && r->end - r->want_stable >= r->flush_cnt))
+	if (syncs(r) || (r->flush_cnt && r->end - r->want_stable >= r->flush_cnt))
 		r->want_stable = MAX(r->want_stable, r->end);
 	for (unsigned i = 0; i < r->set.cnt; i++) {
 		const struct replica_member *m = &r->set.v[i];
@@ -122,13 +164,13 @@ static void advance_watermark(struct replica *r)
 	if (in_sync < r->set.min_insync && r->set.cnt > 1)
 		return;
 	r->replicated = MAX(r->replicated, end);
-	if (r->syncs)
-		end = MIN(end, stable);
+	if (syncs(r))
+		end = MIN(end, r->set.slack ? synced_by_quorum(r) : stable);
 	r->watermark = MAX(r->watermark, end);
 	r->synced = MAX(r->synced, MIN(r->watermark, stable));
 	POST(r->synced <= r->watermark);
 	/* The election of a survivor relies on this. */
-	ERGO(r->syncs && r->watermark > old_watermark, r->synced == r->watermark);
+	ERGO(r->syncs && !r->set.slack && r->watermark > old_watermark, r->synced == r->watermark);
 }
 
 /* ---- Events for both roles ---- */
@@ -148,7 +190,7 @@ bool replica_set_equals(const struct replica_set *a, const struct replica_set *b
 {
 	if (a->leader != b->leader || a->epoch != b->epoch || a->version != b->version ||
 	    a->min_insync != b->min_insync || a->cnt != b->cnt || a->trim_epoch != b->trim_epoch ||
-	    a->trim_offset != b->trim_offset)
+	    a->trim_offset != b->trim_offset || a->wanted_slack != b->wanted_slack)
 		return false;
 	for (unsigned i = 0; i < a->cnt; i++) {
 		const struct replica_member *x = &a->v[i], *y = &b->v[i];
@@ -242,8 +284,10 @@ void replica_on_set(struct replica *r, const struct replica_set *s, struct repli
 		r->set.leader = 0;
 	if (is_new)
 		begin_epoch(r);
-	if (s->version != old.version)
+	if (s->version != old.version) {
 		r->proposed_ms = INT64_MIN;
+		r->next = (struct replica_quorum){ 0 };
+	}
 	advance_watermark(r);
 	renew_goals(r, now_ms);
 	check(r);
@@ -452,9 +496,42 @@ static bool is_to_join(const struct replica *r, unsigned i)
 				 m->is_live && has_caught_up(r, i));
 }
 
-static bool is_to_drop(const struct replica *r, unsigned i)
+/* Returns the members that should leave the ISR, as bits. Enough healthy ones remain. */
+static unsigned find_dropped(const struct replica *r)
 {
-	return r->set.v[i].in_sync && (!is_healthy(r, i) || r->peers[i].is_full) && is_spare(r, i);
+	unsigned left = replica_sound_cnt(r), dropped = 0;
+
+	for (unsigned i = 0; i < r->set.cnt; i++) {
+		if (!r->set.v[i].in_sync || r->set.v[i].node == r->self ||
+		    (is_healthy(r, i) && !r->peers[i].is_full) ||
+		    left - is_healthy(r, i) < r->set.min_insync)
+			continue;
+		left -= is_healthy(r, i);
+		dropped |= 1U << i;
+	}
+	return dropped;
+}
+
+/*
+ * Gets the quorum that should replace the current one. Each dropped member takes one of the slack
+ * with it, so that as many copies stay synced. From now on commits wait for that quorum too,
+ * because the metadata may adopt it at any time. Only a new version ends that, so a quorum is
+ * proposed even if the change is no longer needed.
+ */
+static bool plan_quorum(struct replica *r, struct replica_quorum *ret)
+{
+	const unsigned dropped = r->set.slack ? find_dropped(r) : 0;
+	const int slack = MIN(r->set.slack, r->set.wanted_slack) - __builtin_popcount(dropped);
+
+	*ret = (struct replica_quorum){ .slack = (uint8_t)MAX(slack, 0) };
+	if (ret->slack == r->set.slack && !r->next.members)
+		return false;
+	for (unsigned i = 0; i < r->set.cnt; i++)
+		ret->members |= (uint8_t)((unsigned)r->set.v[i].in_sync << i & ~dropped);
+	r->next.slack = r->next.members ? MIN(r->next.slack, ret->slack) : ret->slack;
+	r->next.members |= ret->members;
+	/* The previous leader may have committed the whole initial log. */
+	return synced_by(r, *ret) >= MAX(r->watermark, r->elected_end);
 }
 
 /* Returns the member that should take over from a leader with a full disk, or set.cnt. */
@@ -473,29 +550,34 @@ static unsigned find_successor(const struct replica *r)
 /* Returns the member to add to or drop from the ISR next, or set.cnt. */
 static unsigned find_change(const struct replica *r)
 {
+	const unsigned dropped = r->set.slack ? 0 : find_dropped(r);
 	unsigned i;
 
 	for (i = 0; i < r->set.cnt; i++)
 		if (r->peers[i].is_pending)
 			return i;
 	for (i = 0; i < r->set.cnt; i++)
-		if (r->set.v[i].node != r->self && (is_to_join(r, i) || is_to_drop(r, i)))
+		if (r->set.v[i].node != r->self && (is_to_join(r, i) || dropped >> i & 1))
 			break;
 	return i;
 }
 
 /* The previous leader may have committed the whole initial log without a sync. */
-static bool propose_flushed(struct replica *r, int64_t now_ms, struct replica_proposal *ret)
+static bool propose_synced(struct replica *r, int64_t now_ms, bool has_quorum,
+			   struct replica_proposal *ret)
 {
-	if (!r->set.awaits_flush || !r->syncs || r->synced < MAX(r->watermark, r->elected_end))
+	if (!has_quorum &&
+	    (!r->set.awaits_flush || !r->syncs || r->synced < MAX(r->watermark, r->elected_end)))
 		return false;
-	ret->what = REPLICA_FLUSHED;
+	ret->what = has_quorum ? REPLICA_QUORUM : REPLICA_FLUSHED;
 	r->proposed_ms = now_ms;
 	return true;
 }
 
 bool replica_propose(struct replica *r, int64_t now_ms, struct replica_proposal *ret)
 {
+	struct replica_quorum quorum;
+	bool has_quorum;
 	unsigned i;
 
 	if (!replica_leads(r) || r->end < 0)
@@ -506,17 +588,19 @@ bool replica_propose(struct replica *r, int64_t now_ms, struct replica_proposal 
 		    now_ms - r->peers[i].goal_ms >= time_for_goal(r, i))
 			r->peers[i].is_late = true;
 	advance_watermark(r);
+	has_quorum = plan_quorum(r, &quorum);
 	if (r->proposed_ms != INT64_MIN && now_ms - r->proposed_ms < REPEAT_MS)
 		return false;
 	r->proposed_ms = INT64_MIN;
 	*ret = (struct replica_proposal){ .epoch = r->set.epoch,
 					  .version = r->set.version,
-					  .what = REPLICA_LEAD };
+					  .what = REPLICA_LEAD,
+					  .quorum = quorum };
 	i = find_successor(r);
 	if (i == r->set.cnt) {
 		i = find_change(r);
 		if (i == r->set.cnt)
-			return propose_flushed(r, now_ms, ret);
+			return propose_synced(r, now_ms, has_quorum, ret);
 		r->peers[i].is_pending = is_to_join(r, i);
 		ret->what = r->peers[i].is_pending ? REPLICA_JOIN : REPLICA_DROP;
 	}

@@ -17,10 +17,11 @@
  * that update (replica_is_unsure()). Every in-sync mount therefore shows all acknowledged writes
  * without asking another broker.
  *
- * If the topic syncs, the leader requests a sync in each response that carries records, and the
- * high watermark is the smallest synced offset in the ISR. A plain write() returns earlier, when
- * its records are *replicated* to the memory of the ISR. That is a *promise* that readers will see
- * them, so the leader's readers also wait for the high watermark.
+ * If the topic syncs, the leader requests a sync in each response that carries records. The high
+ * watermark then also waits for the syncs of the ISR, except for as many members as the metadata's
+ * *slack* allows. A plain write() returns earlier, when its records are *replicated* to the memory
+ * of the ISR. That is a *promise* that readers will see them, so the leader's readers also wait for
+ * the high watermark.
  *
  * With flush.messages=N, the leader requests a sync after every N records. N = 1 implies syncing.
  *
@@ -53,7 +54,10 @@ struct replica_set {
 		bool is_moving; /* it replaces a leaving replica, and has never been in sync */
 	} v[REPLICA_MAX];
 	bool awaits_flush;    /* the metadata waits for REPLICA_FLUSHED */
-	bool elects_survivor; /* a member with has_synced may be elected without the others */
+	bool elects_survivor; /* members with has_synced may be elected without the others */
+	/* At most `slack` members have not synced a committed record. While it is above 0, only
+	 * REPLICA_QUORUM shrinks the ISR. The leader lowers it to wanted_slack. */
+	uint8_t slack, wanted_slack;
 	/* The records before this offset are deleted, unless they have a later epoch. */
 	int32_t trim_epoch;
 	int64_t trim_offset;
@@ -90,6 +94,12 @@ struct replica_answer {
 	bool is_patient;     /* the next fetch may wait until the records are synced */
 };
 
+/* All but `slack` of these replicas have synced every committed record. */
+struct replica_quorum {
+	uint8_t members; /* bits by index in the set */
+	uint8_t slack;
+};
+
 /* A leader's proposal to change the ISR or to transfer leadership. It takes effect if the epoch and
  * version still match, even if the node has died in the meantime. */
 struct replica_proposal {
@@ -103,8 +113,10 @@ struct replica_proposal {
 		REPLICA_LEAD,
 		REPLICA_FLUSHED, /* every ISR member has synced every committed record */
 		REPLICA_TRIM,	 /* the records before `offset` are deleted */
+		REPLICA_QUORUM,	 /* `quorum` holds, and replaces the ISR and its slack */
 	} what;
 	int64_t offset;
+	struct replica_quorum quorum;
 };
 
 /* The leader's view of a follower. */
@@ -134,6 +146,8 @@ struct replica {
 	bool syncs;	     /* only synced records are committed */
 	bool is_full;	     /* the local disk is full */
 	int64_t proposed_ms; /* when the pending proposal was last sent; INT64_MIN: none */
+	/* Leader only: implies each quorum that it has wanted to propose for this set's version. */
+	struct replica_quorum next;
 };
 
 /* Initializes a replica that knows neither the metadata nor its log yet. */
@@ -224,6 +238,12 @@ void replica_on_stuck(struct replica *r, uint32_t node);
 void replica_want_stable(struct replica *r, int64_t end);
 /* Whether all in-sync replicas have the records before `end`. If so, they count as promised. */
 bool replica_promise(struct replica *r, int64_t end);
+/* The end of the records that fsync() may acknowledge. With slack, all committed ones are synced.
+ */
+static inline int64_t replica_stable_end(const struct replica *r)
+{
+	return r->set.slack ? r->watermark : r->synced;
+}
 /* Whether flush.messages allows the records before `end` to be acknowledged. */
 static inline bool replica_is_flushed(const struct replica *r, int64_t end)
 {

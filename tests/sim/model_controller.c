@@ -48,12 +48,36 @@ static void set_min(struct world *w, struct replica_set *s)
 		s->min_insync = cnt / 2 + 1;
 }
 
+static unsigned isr_cnt(const struct replica_set *s)
+{
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < s->cnt; i++)
+		cnt += s->v[i].in_sync;
+	return cnt;
+}
+
+/* The controller raises the slack by itself. Only the leader's report lowers it. */
+static void settle_slack(struct world *w)
+{
+	struct replica_set *s = controller_set(w);
+	const unsigned cnt = isr_cnt(s), quorum = MAX(s->min_insync, cnt / 2 + 1);
+	const uint8_t wanted =
+		w->syncs && !w->is_strict && cnt > quorum ? (uint8_t)(cnt - quorum) : 0;
+
+	if (wanted != s->wanted_slack)
+		new_set(w, false)->wanted_slack = wanted;
+	if (wanted > s->slack && good_cnt(s, NULL) == cnt)
+		new_set(w, true)->slack = wanted;
+}
+
 void controller_begin(struct world *w)
 {
 	struct replica_set *s = &w->sets[0];
 
 	w->set_cnt = 1;
-	s->cnt = 3 + (unsigned)below(w, 3);
+	s->cnt = below(w, 2) ? 3 : 1 + (unsigned)below(w, NODES);
+	w->factor = MIN(s->cnt, 3U);
 	for (unsigned i = 0; i < s->cnt; i++) {
 		s->v[i] = (struct replica_member){ .node = i + 1, .in_sync = true };
 		w->was_in_sync[i] = true;
@@ -72,6 +96,8 @@ static void forget_lost(struct world *w, struct node *leader)
 		end++;
 	CHECK(end >= w->synced);
 	model_count(RARE_ALL_MARKED);
+	if (w->syncs)
+		return;
 	if (end < w->agreed_cnt)
 		model_count(RARE_LOST);
 	w->agreed_cnt = end;
@@ -85,11 +111,13 @@ static void forget_lost(struct world *w, struct node *leader)
 }
 
 /*
- * Once all in-sync replicas are flagged and back up, elects the longest log of the highest epoch.
+ * Elects the longest log of the highest epoch, once all in-sync replicas are flagged and back up.
+ * If the topic syncs, more survivors than the slack are enough.
  */
 static uint32_t find_longest(struct world *w)
 {
 	const struct replica_set *s = controller_set(w);
+	unsigned missing = 0, survivors = 0, short_survivors = 0;
 	struct node *best = NULL;
 
 	for (unsigned i = 0; i < s->cnt; i++) {
@@ -98,13 +126,22 @@ static uint32_t find_longest(struct world *w)
 
 		if (!s->v[i].in_sync)
 			continue;
-		if (!s->v[i].is_marked || !s->v[i].is_live || !n->is_up)
-			return 0;
+		/* A replica reports its log once that is synced. */
+		if (!s->v[i].is_marked || !s->v[i].is_live || !n->is_up || n->stable < n->end) {
+			missing++;
+			continue;
+		}
+		survivors += s->v[i].has_synced;
+		short_survivors += s->v[i].has_synced && n->end < w->agreed_cnt;
 		best_epoch = best && best->end ? best->log[best->end - 1].epoch : -1;
 		if (!best || epoch > best_epoch || (epoch == best_epoch && n->end > best->end))
 			best = n;
 	}
+	if (missing && (!w->syncs || survivors <= s->slack))
+		return 0;
 	CHECK(best);
+	if (missing)
+		model_count(short_survivors ? RARE_SHORT_SURVIVOR : RARE_SURVIVORS);
 	forget_lost(w, best);
 	return id_of(w, best);
 }
@@ -128,7 +165,7 @@ static void elect(struct world *w)
 	s = new_set(w, true);
 	s->leader = leader;
 	s->epoch++;
-	controller_member(s, leader)->is_marked = false;
+	controller_member(s, leader)->is_marked = controller_member(s, leader)->has_synced = false;
 }
 
 void controller_on_start(struct world *w, struct node *n)
@@ -141,13 +178,29 @@ void controller_on_start(struct world *w, struct node *n)
 	if (m) {
 		m->incarnation = n->incarnation;
 		m->is_live = true;
+		m->has_synced = !n->is_blank && (m->is_marked ? m->has_synced : n->has_lost);
 		m->is_marked |= n->has_lost;
 	}
 	if (s->leader == id) {
 		s->leader = 0;
 		s->epoch++;
 	}
-	n->has_lost = false;
+	n->has_lost = n->is_blank = false;
+}
+
+static void take_quorum(struct world *w, struct replica_quorum q)
+{
+	struct replica_set next = *controller_set(w);
+
+	for (unsigned i = 0; i < next.cnt; i++)
+		next.v[i].in_sync &= q.members >> i & 1;
+	if (isr_cnt(&next) < isr_cnt(controller_set(w)) && good_cnt(&next, NULL) < next.min_insync)
+		return;
+	CHECK(q.slack <= next.slack);
+	model_count(RARE_SLACK_LOWERED);
+	next.slack = q.slack;
+	next.version++;
+	*new_set(w, true) = next;
 }
 
 void controller_on_proposal(struct world *w, const struct replica_proposal *p)
@@ -157,6 +210,10 @@ void controller_on_proposal(struct world *w, const struct replica_proposal *p)
 
 	if (p->epoch != s->epoch || p->version != s->version)
 		return;
+	if (p->what == REPLICA_QUORUM) {
+		take_quorum(w, p->quorum);
+		return;
+	}
 	CHECK(m);
 	if (p->what == REPLICA_LEAD) {
 		if (!m->in_sync || !m->is_live || m->is_marked)
@@ -168,6 +225,7 @@ void controller_on_proposal(struct world *w, const struct replica_proposal *p)
 		return;
 	}
 	if (p->what == REPLICA_DROP) {
+		CHECK(!s->slack);
 		if (good_cnt(s, m) < s->min_insync)
 			return;
 		if (m->is_live && !m->is_marked)
@@ -182,7 +240,7 @@ void controller_on_proposal(struct world *w, const struct replica_proposal *p)
 	s = new_set(w, true);
 	m = controller_member(s, p->node);
 	m->in_sync = true;
-	m->is_marked = false;
+	m->is_marked = m->has_synced = false;
 	w->was_in_sync[p->node - 1] = true;
 	set_min(w, s);
 }
@@ -201,7 +259,8 @@ static void reassign(struct world *w)
 		s->v[s->cnt++] = (struct replica_member){ .node = id,
 							  .incarnation = n->incarnation,
 							  .is_live = true };
-	} else if (m && id != s->leader && s->cnt > 3 && good_cnt(s, m) >= s->min_insync) {
+	} else if (m && id != s->leader && s->cnt > w->factor && good_cnt(s, m) >= s->min_insync &&
+		   (!m->in_sync || !s->slack)) {
 		s = new_set(w, true);
 		*controller_member(s, id) = s->v[s->cnt - 1];
 		s->cnt--;
@@ -218,7 +277,7 @@ static void drop_one(struct world *w)
 {
 	struct replica_set *s = controller_set(w);
 
-	if (good_cnt(s, NULL) < s->min_insync)
+	if (good_cnt(s, NULL) < s->min_insync || s->slack)
 		return;
 	for (unsigned i = 0; i < s->cnt; i++) {
 		if (!s->v[i].in_sync || s->v[i].node == s->leader ||
@@ -250,4 +309,7 @@ void controller_step(struct world *w)
 		elect(w);
 	else if (!w->is_calm && !below(w, 400))
 		reassign(w);
+	if (w->is_calm || !below(w, w->is_strict ? 100 : 600))
+		w->is_strict = !w->is_calm && !w->is_strict;
+	settle_slack(w);
 }

@@ -1,7 +1,7 @@
 /*
  * Model test of the replicas of one partition in virtual time. Fetches, responses and proposals are
  * lost, delayed, duplicated and reordered. Brokers are killed, lose power and their unsynced data,
- * pause, run out of disk space, or keep leading while isolated. Leaders and replicas also change at
+ * pause, run out of disk space, lose their disk or wait for it, or keep leading while isolated. Leaders and replicas also change at
  * random. A model controller maintains the metadata by the rules of docs/internals/replication.md,
  * and each broker learns of changes with a delay.
  *
@@ -10,8 +10,11 @@
  * - A new leader has all of those records.
  * - Every in-sync replica shows all acknowledged records, unless its read barrier is pending.
  * - Records acknowledged by fsync survive a power loss on all replicas.
+ * - If the topic syncs, at most as many members as the slack lack a committed record on their disk.
+ *   Those records survive a power loss on all replicas, together with the loss of one disk.
  *
- * When the faults stop, appends must succeed, and all replicas must rejoin the ISR under load.
+ * When the faults stop, appends must succeed, and all replicas must rejoin the ISR under load. A
+ * stalled drive must then delay no commit, if the slack allows that.
  */
 #include "tests/sim/model_replica.h"
 #include "tests/lib/fixtures/part.h"
@@ -37,6 +40,12 @@ static const char *const rare_names[RARE_CNT] = {
 	"of these, committed records lost that nobody had synced",
 	"replicas removed",
 	"leaders that gave up since their disk was full",
+	"steps in which a member had not synced a committed record",
+	"quorums that a leader reported",
+	"elections without a missing member",
+	"the same, where a survivor lacked committed records",
+	"disks lost",
+	"power losses after which a member never returned",
 };
 static uint64_t *rare; /* shared by all processes */
 
@@ -92,6 +101,19 @@ static void check_shown(struct world *w)
 	}
 }
 
+static void check_slack(struct world *w)
+{
+	const struct replica_set *s = controller_set(w);
+	unsigned behind = 0;
+
+	for (unsigned i = 0; w->syncs && i < s->cnt; i++)
+		behind += s->v[i].in_sync && (!s->v[i].is_marked || s->v[i].has_synced) &&
+			  w->nodes[s->v[i].node - 1].stable < w->agreed_cnt;
+	CHECK(behind <= s->slack);
+	if (behind)
+		model_count(RARE_SLACK_USED);
+}
+
 static void check_node(struct world *w, struct node *n)
 {
 	const struct replica *r = &n->r;
@@ -112,8 +134,8 @@ static void check_node(struct world *w, struct node *n)
 		return;
 	CHECK(r->synced <= r->watermark);
 	w->answered = MAX(w->answered, r->watermark);
-	/* With flush.messages=1, even the loss of all power must keep the committed records. */
-	w->synced = MAX(w->synced, r->flush_cnt == 1 ? r->watermark : r->synced);
+	/* If the topic syncs, even the loss of all power must keep the committed records. */
+	w->synced = MAX(w->synced, r->syncs ? r->watermark : replica_stable_end(r));
 }
 
 static void check_new_leader(const struct world *w, const struct node *n)
@@ -177,7 +199,7 @@ static void find_epoch_end(const struct node *n, int32_t epoch, int32_t *ret_epo
 
 static void sync_step(struct world *w, struct node *n)
 {
-	if (n->sync_ms >= 0 && w->now_ms >= n->sync_ms) {
+	if (n->sync_ms >= 0 && w->now_ms >= MAX(n->sync_ms, n->stall_ms)) {
 		n->stable = n->sync_end;
 		n->sync_ms = -1;
 		n->asked_ms = INT64_MIN;
@@ -350,7 +372,7 @@ static void start(struct world *w, struct node *n)
 	n->sync_ms = -1;
 	memset(n->is_kept, 0, sizeof(n->is_kept));
 	replica_init(&n->r, id_of(w, n), n->incarnation, LAG_MS);
-	replica_on_flush(&n->r, false, w->seed % 8 == 5 ? 1 : w->seed % 8 == 6 ? 5 : 0);
+	replica_on_flush(&n->r, w->syncs, w->seed % 8 == 5 ? 1 : w->seed % 8 == 6 ? 5 : 0);
 	controller_on_start(w, n);
 	learn(w, n);
 }
@@ -425,6 +447,30 @@ static void deliver(struct world *w)
 	}
 }
 
+/* Whether the promise of durability covers the loss of any one disk now. */
+static bool may_lose_disk(struct world *w)
+{
+	const struct replica_set *s = controller_set(w);
+	unsigned cnt = 0;
+
+	for (unsigned i = 0; i < s->cnt; i++) {
+		if (s->v[i].in_sync && s->v[i].is_marked && !s->v[i].has_synced)
+			return false;
+		cnt += s->v[i].in_sync;
+	}
+	return w->syncs && cnt >= 2 && s->min_insync >= 2;
+}
+
+static void replace_disk(struct world *w, struct node *n)
+{
+	model_count(RARE_DISK_LOST);
+	die(w, n, false);
+	n->is_blank = true;
+	n->start = n->watermark = 0;
+	cut_log(n, 0);
+	start(w, n);
+}
+
 static void fault(struct world *w)
 {
 	struct node *n = &w->nodes[below(w, NODES)];
@@ -435,11 +481,13 @@ static void fault(struct world *w)
 		for (unsigned i = 0, all = !below(w, 3); i < NODES; i++)
 			if ((all || n == &w->nodes[i]) && !w->nodes[i].has_lost)
 				die(w, &w->nodes[i], false);
-		if (below(w, 2))
+		if (!below(w, 4) && may_lose_disk(w))
+			replace_disk(w, n);
+		else if (below(w, 2))
 			start(w, n);
 		return;
 	}
-	switch (below(w, 9)) {
+	switch (below(w, 10)) {
 	case 0:
 		if (n->is_up)
 			die(w, n, true);
@@ -461,6 +509,9 @@ static void fault(struct world *w)
 		break;
 	case 5:
 		n->full_ms = w->now_ms + (int64_t)below(w, 600);
+		break;
+	case 6:
+		n->stall_ms = w->now_ms + (int64_t)below(w, 600);
 		break;
 	default:
 		if (!n->is_up)
@@ -485,6 +536,22 @@ static void step(struct world *w)
 	}
 	deliver(w);
 	check_shown(w);
+	check_slack(w);
+}
+
+/* All brokers lose power, and one replica never returns. Returns it, or NULL if the others could
+ * not continue without it. */
+static struct node *lose_site(struct world *w, unsigned enough)
+{
+	const struct replica_set *s = controller_set(w);
+
+	if (!may_lose_disk(w) || s->cnt <= enough || below(w, 2))
+		return NULL;
+	model_count(RARE_DISASTER);
+	for (unsigned i = 0; i < NODES; i++)
+		if (!w->nodes[i].has_lost)
+			die(w, &w->nodes[i], false);
+	return &w->nodes[s->v[below(w, s->cnt)].node - 1];
 }
 
 /*
@@ -496,6 +563,7 @@ static void begin_calm(struct world *w)
 	struct replica_set *s;
 	unsigned up = 0, enough;
 	bool can_lead = false;
+	struct node *gone;
 
 	w->is_calm = true;
 	for (unsigned i = 0; i < PACKETS; i++) {
@@ -506,6 +574,7 @@ static void begin_calm(struct world *w)
 	s = controller_set(w);
 	/* The minimum may still rise as replicas join the ISR. */
 	enough = w->is_min_set ? s->min_insync : s->cnt / 2 + 1;
+	gone = lose_site(w, enough);
 	for (unsigned i = 0; i < s->cnt; i++) {
 		bool is_up = w->nodes[s->v[i].node - 1].is_up;
 
@@ -515,9 +584,9 @@ static void begin_calm(struct world *w)
 	for (unsigned i = 0; i < NODES; i++) {
 		struct node *n = &w->nodes[i];
 
-		if (!n->is_up && !(can_lead && up >= enough))
+		if (!n->is_up && n != gone && !(can_lead && up >= enough))
 			start(w, n);
-		n->still_ms = n->away_ms = n->full_ms = 0;
+		n->still_ms = n->away_ms = n->full_ms = n->stall_ms = 0;
 		n->silent_ms = n->is_up ? w->now_ms : n->silent_ms;
 	}
 }
@@ -545,7 +614,9 @@ static void check_progress(struct world *w)
 	}
 	w->is_quiet = true;
 	run_ms(w, 2 * ASK_MS);
-	CHECK(!replica_check(&leader->r, &insync));
+	CHECK(!replica_check(&leader->r, &insync) && s->slack == s->wanted_slack);
+	if (s->slack && leader->r.flush_cnt != 1)
+		w->nodes[s->v[below(w, s->cnt)].node - 1].stall_ms = w->now_ms + ASK_MS / 4 + 10;
 	append(w, leader);
 	run_ms(w, ASK_MS / 4);
 	CHECK(leader->r.watermark == leader->end);
@@ -558,6 +629,7 @@ static void begin(struct world *w)
 {
 	w->now_ms = 1;
 	w->is_exact = below(w, 4);
+	w->syncs = below(w, 3);
 	w->fault_one_in = below(w, 3) ? 40 : 10;
 	w->power_one_in = below(w, 2) ? 3 : 20;
 	w->sync_ms = (uint64_t[]){ 10, 60, 800 }[below(w, 3)];

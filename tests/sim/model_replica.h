@@ -28,6 +28,12 @@ enum rare {
 	RARE_LOST,
 	RARE_REPLACED,
 	RARE_GAVE_UP,
+	RARE_SLACK_USED,
+	RARE_SLACK_LOWERED,
+	RARE_SURVIVORS,
+	RARE_SHORT_SURVIVOR,
+	RARE_DISK_LOST,
+	RARE_DISASTER,
 	RARE_CNT
 };
 
@@ -42,6 +48,7 @@ struct node {
 	uint64_t incarnation;
 	bool is_up, is_open;
 	bool has_lost;	   /* it lost power and has not registered since */
+	bool is_blank;	   /* it lost its disk and has not registered since */
 	bool is_stale;	   /* it may show records that all replicas have lost */
 	int64_t open_ms;   /* when its log opens */
 	int64_t still_ms;  /* it is paused until then */
@@ -51,6 +58,7 @@ struct node {
 	int64_t asked_ms;  /* time of the last fetch; INT64_MIN if one is due */
 	int64_t sync_ms;   /* when the sync up to sync_end completes; -1 if none */
 	int64_t sync_end;
+	int64_t stall_ms; /* no sync completes until then */
 	unsigned known;	     /* index of the newest replica set that it knows */
 	bool is_touched;     /* an event has arrived */
 	bool is_kept[NODES]; /* fetches that wait for new data */
@@ -82,6 +90,9 @@ struct world {
 	unsigned set_cnt;
 	bool was_in_sync[NODES]; /* at any time since it got its replica */
 	bool is_min_set;	 /* min_insync is fixed, not a majority of was_in_sync */
+	bool syncs;		 /* the topic syncs, so no committed record may be lost */
+	bool is_strict;		 /* a setting or a move allows no slack for now */
+	unsigned factor;	 /* the fewest replicas */
 	bool is_calm;		 /* the faults have stopped */
 	bool is_quiet;		 /* the writers have stopped, too */
 	bool is_exact;		 /* the high watermark survives a kill unchanged */

@@ -41,6 +41,29 @@ def power_rolling(site, host):
 
 
 @fault
+def lose_site(site, host):
+    """One drive stalls while the others commit. Then all hosts lose power, and the victim's drive
+    is lost. The others must elect their leaders before it is replaced."""
+    slow = random.choice(site.others(host))
+    slow.drive.stall(True)
+    pause(1.5)
+    for each in site.hosts:
+        each.send(signal.SIGSTOP)
+    slow.drive.cut_power()
+    slow.drive.stall(False)
+    site.cut_power(site.hosts)
+    boot_in_any_order(site.others(host))
+    slow.wait_ready()
+    # A topic that does not sync waits for the missing replica.
+    await_none(lambda: [p for p in table(slow, "cluster/partitions")
+                        if p["leader"] in ("0", str(host.number)) and
+                        b"sync=false" not in slow.read(f"topics/{p['topic']}/config")],
+               "the survivors lead")
+    yield site.hosts
+    host.boot(site.mkfs)
+
+
+@fault
 def remount(site, host):
     """The volume fails and is mounted again without a reboot, while another broker is down."""
     absent = random.choice(site.others(host))
@@ -149,7 +172,7 @@ def unplug(_site, host):
 
 
 # These can lose acknowledged records that were not synced.
-LOSSY = (power_all, power_most, power_rolling)
+LOSSY = (power_all, power_most, power_rolling, lose_site)
 # These leave a majority working.
 MINORITY = (kill, freeze, stall_drive, dead_drive, isolate, drop_incoming, drop_outgoing, one_link,
             one_link_one_way, suspend, unplug, power_one, new_address)

@@ -131,6 +131,26 @@ static void jump_clock(struct simcluster *c, unsigned i)
 	c->seen.jumped++;
 }
 
+/* In half of the blackouts, one disk has been slow until then, and another one is lost. */
+static void black_out(struct program *p, unsigned victim)
+{
+	struct simcluster *c = p->c;
+	const bool is_disaster = c->cnt >= 3 && c->fleet.now_us % 2;
+	struct fleet_broker *slow = &c->fleet.v[(victim + 1) % c->cnt];
+	bool may_wipe;
+
+	if (is_disaster) {
+		fleet_slow_disk(slow, 2000);
+		program_sleep(p, 300000);
+		fleet_slow_disk(slow, 1);
+	}
+	may_wipe = c->fleet.v[victim].is_mounted && simfaults_may_lose(c, victim) &&
+		   !has_only_copy(c, victim);
+	simcluster_blackout(c);
+	if (is_disaster && may_wipe)
+		simcluster_wipe(c, victim);
+}
+
 void simfaults_inject(struct program *p, int64_t for_us, bool has_blackout)
 {
 	struct simcluster *c = p->c;
@@ -141,7 +161,7 @@ void simfaults_inject(struct program *p, int64_t for_us, bool has_blackout)
 		unsigned i = (unsigned)program_rnd(p, c->cnt);
 
 		if (c->fleet.now_us > dark_us) {
-			simcluster_blackout(c);
+			black_out(p, i);
 			dark_us = INT64_MAX;
 		}
 
