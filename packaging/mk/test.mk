@@ -165,7 +165,8 @@ bench: $(NATS_SERVER) $(KAFKA) $(DURABLE_STREAMS)
 bench: setup-test ## run the benchmarks that have targets, or [BENCH=list|all|row,...]
 	@packaging/tools/need tests/bench/run 'there is no benchmark to run'
 	@$(MAKE) --no-print-directory -s all $(B)/tests/bench/ref $(B)/tests/bench/client \
-		$(B)/tests/bench/fill $(B)/tests/bench/metadata $(B)/tests/mount/hosts/drive
+		$(B)/tests/bench/fill $(B)/tests/bench/metadata $(B)/tests/mount/hosts/drive \
+		$(B)/tests/bench/slow_drive.so
 	@B='$(B)' tests/bench/run
 
 .PHONY: bench-page
