@@ -84,6 +84,25 @@ static int load(struct be_partition *p)
 	return 0;
 }
 
+bool part_once_allows_trim(struct be_partition *p, int64_t offset)
+{
+	struct parts *all = p->topic->all;
+	bool was;
+	int r;
+
+	/* No commit appends to a mirror or searches an internal topic. */
+	if (p->log->next_offset <= SENDERS_DELETABLE || offset <= part_view(p)->start ||
+	    p->is_mirror || p->topic->internal)
+		return true;
+	was = part_may_block(all, true);
+	r = load(p);
+	part_may_block(all, was);
+	/* The deletion may be what makes the log readable again. */
+	if (r)
+		return r != -EAGAIN && r != -ENOMEM;
+	return sequences_allow_deletion(p->sequences, offset, store_commit_horizon_ms(all->store));
+}
+
 /* ---- Restored topics ---- */
 
 #define LIFE_FACTOR 0x9e3779b97f4a7c15ULL
@@ -478,6 +497,7 @@ void part_once_put(struct be_partition *p, const struct append_head *h,
 	if (sequences_is_expiry_due(t, p->log->next_offset))
 		expire(p);
 	t->offset = p->log->next_offset;
+	t->deleted_end = store_deleted_end(p->log);
 	p->topic->all->sender_cnt -= t->cnt;
 	r = sequences_put(t, &b, p->log->mtime_ms);
 	p->topic->all->sender_cnt += t->cnt;

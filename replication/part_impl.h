@@ -85,6 +85,9 @@ struct plog_producer part_once_producer(const struct append_head *h,
 /* Records the batch that was just appended. len is its size in bytes, if it consists of lines. */
 void part_once_put(struct be_partition *p, const struct append_head *h,
 		   const struct part_stored *stored, size_t len);
+/* Whether the leader may delete the records before this offset now. A commit whose records and
+ * sender are both gone would append them again. May block. */
+bool part_once_allows_trim(struct be_partition *p, int64_t offset);
 /* Drops the sequence table, because the log was replaced or another leader may append to it. */
 void part_once_forget(struct be_partition *p);
 

@@ -30,6 +30,7 @@ void part_tier_refresh(struct be_partition *p)
 
 	if (!e)
 		return;
+	p->log->uploaded_start = e->start;
 	p->log->uploaded_end = e->end;
 	if (p->topic->all->is_read_only)
 		follow_extent(p, e);

@@ -111,7 +111,7 @@ static void apply_trim(struct part_replica *pr, int64_t offset)
 	struct be_partition *p = pr->part;
 
 	/* A request that comes too early is ignored. The sender repeats it. */
-	if (!part_is_led(p))
+	if (!part_is_led(p) || !part_once_allows_trim(p, offset))
 		return;
 	record_trim(pr, offset);
 	if (p->topic->tiering) {
@@ -254,8 +254,9 @@ static void step_request(struct parts *all, struct trim_request *t)
 		finish(all, t, 0, NULL);
 	} else if (all->mono_ms - t->since_ms >= all->timeout_ms) {
 		snprintf(why.text, sizeof(why.text),
-			 "a replica did not respond within request.timeout.ms: the records of %u "
-			 "partitions may or may not have been deleted",
+			 "a replica did not respond within request.timeout.ms, or an unfinished "
+			 "commit needs the records: the records of %u partitions may or may not "
+			 "have been deleted",
 			 left);
 		finish(all, t, -EHOSTUNREACH, &why);
 	}

@@ -82,38 +82,71 @@ void sequences_expire(struct sequences *t, const struct sequences_expiry *e)
 	drop_if(t, is_expired, e);
 }
 
+/* A commit finds its records in the log. Once they are deleted, it depends on its sender. */
+enum sender_kind { KIND_CLIENT, KIND_BROKER, KIND_DELETED, KIND_CNT };
+static_assert(SENDERS_KEPT * KIND_CNT < SENDERS_MAX, "a full table must have a sender to drop");
+
 struct eviction {
-	bool is_client;
+	const struct sequences *table;
+	enum sender_kind kind;
 	int64_t end;
 };
+
+static enum sender_kind kind_of(const struct sequences *t, const struct sender *s)
+{
+	if (s->is_client)
+		return KIND_CLIENT;
+	return s->end <= t->deleted_end ? KIND_DELETED : KIND_BROKER;
+}
 
 static bool is_evicted(const struct sender *s, const void *eviction)
 {
 	const struct eviction *e = eviction;
 
-	return s->is_client == e->is_client && s->end <= e->end;
+	return kind_of(e->table, s) == e->kind && s->end <= e->end;
 }
 
-/* Drops the older half of the more numerous kind, so that a flood of transactions cannot evict a
- * few idle clients. */
+/* Drops older senders of the most numerous kind, so that a flood of one kind cannot evict a few
+ * idle senders of another. */
 static void evict(struct sequences *t)
 {
-	int64_t lo = INT64_MAX, hi = 0;
-	unsigned client_cnt = 0;
-	struct eviction e;
+	struct eviction e = { .table = t };
+	unsigned cnts[KIND_CNT] = {}, left;
+	int64_t lo = INT64_MAX;
 
 	for (unsigned i = 0; i < t->cnt; i++)
-		client_cnt += t->v[i]->is_client;
-	e.is_client = client_cnt > t->cnt / 2;
+		cnts[kind_of(t, t->v[i])]++;
+	for (enum sender_kind kind = 0; kind < KIND_CNT; kind++)
+		e.kind = cnts[kind] > cnts[e.kind] ? kind : e.kind;
 	for (unsigned i = 0; i < t->cnt; i++) {
-		if (t->v[i]->is_client != e.is_client)
+		if (kind_of(t, t->v[i]) != e.kind)
 			continue;
 		lo = MIN(lo, t->v[i]->end);
-		hi = MAX(hi, t->v[i]->end);
+		e.end = MAX(e.end, t->v[i]->end);
 	}
-	e.end = lo + (hi - lo) / 2;
+	do {
+		e.end = lo + (e.end - lo) / 2;
+		left = cnts[e.kind];
+		for (unsigned i = 0; i < t->cnt; i++)
+			left -= is_evicted(t->v[i], &e);
+	} while (left < SENDERS_KEPT && e.end > lo);
 	drop_if(t, is_evicted, &e);
 	POST(t->cnt < SENDERS_MAX);
+}
+
+/* If a recent sender has been evicted, SENDERS_KEPT later ones are still there to be counted. */
+bool sequences_allow_deletion(const struct sequences *t, int64_t offset, int64_t horizon_ms)
+{
+	unsigned recent_cnt = 0;
+
+	for (unsigned i = 0; i < t->cnt; i++) {
+		const struct sender *s = t->v[i];
+
+		if (s->used_ms < horizon_ms && s->end >= offset)
+			return true;
+		recent_cnt += !s->is_client && s->used_ms >= horizon_ms;
+	}
+	return recent_cnt <= SENDERS_DELETABLE;
 }
 
 static bool is_outside(const struct sender *s, const void *span)

@@ -31,6 +31,12 @@
 #define SEQUENCE_RANGES 5U
 /* Senders of one partition. Past this limit the senders that were idle longest are dropped. */
 #define SENDERS_MAX 65536U
+/* That spares at least this many clients, this many brokers whose records are deleted, and this
+ * many other brokers. */
+#define SENDERS_KEPT 20000U
+/* The most senders of unfinished commits whose records may be deleted. The rest of SENDERS_KEPT is
+ * for the appends that arrive until all replicas have learned of the deletion. */
+#define SENDERS_DELETABLE 16384U
 #define SEQUENCES_HEAD_LEN 48U
 
 /* The values of a batch's producer_epoch field, which says what its sequence numbers count. */
@@ -65,6 +71,7 @@ struct sequences {
 	/* Batches before this offset may have been removed before the table saw them. A sender
 	 * whose last known record is older may therefore have sent more than the table says. */
 	int64_t hole_end;
+	int64_t deleted_end; /* no search finds the records before this offset; not encoded */
 };
 
 /* Which senders have expired. */
@@ -93,6 +100,9 @@ MUST_CHECK int sequences_put(struct sequences *t, const struct batch_head *h, in
 /* Whether to call sequences_expire() as the table advances to that offset. */
 bool sequences_is_expiry_due(const struct sequences *t, int64_t offset);
 void sequences_expire(struct sequences *t, const struct sequences_expiry *e);
+/* Whether every replica would keep the senders of the unfinished commits before `offset` if their
+ * records were deleted. All commits that began before horizon_ms are finished. */
+bool sequences_allow_deletion(const struct sequences *t, int64_t offset, int64_t horizon_ms);
 
 /* Compares cnt sequence numbers with the state of sender s, which may be NULL. */
 enum sequence_verdict sequences_check(const struct sender *s, uint32_t sequence, uint32_t cnt);

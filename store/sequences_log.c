@@ -14,6 +14,9 @@
 /* A broker's sender is kept for at least this long, and for this many records. */
 #define BROKER_KEEP_MS 60000
 #define BROKER_KEEP_RECORDS 1000
+/* A horizon is too late by the delay of its report. It is also unlimited until the first report
+ * after the coordinators' logs were created. */
+#define HORIZON_DELAY_MS 10000
 
 /* ---- The snapshot file ---- */
 
@@ -96,6 +99,21 @@ int sequences_cut(struct disk *d, const struct plog *p, int64_t end)
 void store_set_horizon(struct store *s, int64_t horizon_ms)
 {
 	s->horizon_ms = horizon_ms;
+}
+
+int64_t store_commit_horizon_ms(const struct store *s)
+{
+	return MIN(s->horizon_ms, store_steady_ms(s)) - HORIZON_DELAY_MS;
+}
+
+int64_t store_deleted_end(struct plog *p)
+{
+	const struct part *part = store_part_of(p);
+
+	if (p->config.awaits_upload)
+		return p->uploaded_start;
+	return part && part->raise && !part->cleaning ? MAX(part->raise_offset, p->start_offset)
+						      : p->start_offset;
 }
 
 struct sequences_expiry store_sequences_expiry(const struct store *s, const struct plog *p)
@@ -195,6 +213,7 @@ int sequences_replay(struct store *s, struct plog *p, int64_t end, int64_t bytes
 	int r = 0;
 
 	PRE(end <= p->next_offset);
+	t->deleted_end = store_deleted_end(p);
 	skip_to(t, p->start_offset);
 	skip_to(t, p->seg_cnt ? MIN(p->segs[0]->base_offset, end) : end);
 	while (!r && t->offset < end)

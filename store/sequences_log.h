@@ -25,6 +25,10 @@
 MUST_CHECK int store_load_sequences(struct store *s, struct plog *p, struct sequences *t);
 /* Which senders of this log have expired by now. */
 struct sequences_expiry store_sequences_expiry(const struct store *s, const struct plog *p);
+/* The value for sequences.deleted_end. It includes a deletion that has only begun. */
+int64_t store_deleted_end(struct plog *p);
+/* All commits that began before this time are finished (store_set_horizon()). */
+int64_t store_commit_horizon_ms(const struct store *s);
 
 /* Appends to out the senders whose records in the offsets [from, to) may have been removed, for a
  * follower. Appends nothing if there are none. Blocking. */

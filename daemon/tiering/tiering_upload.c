@@ -213,6 +213,7 @@ static void read_block(struct tier_job *j)
 	if (r == -EIO)
 		snprintf(j->why.text, sizeof(j->why.text), "%s", log->fault);
 	u->used_ms = log->mtime_ms;
+	u->senders.deleted_end = store_deleted_end(log);
 	u->expiry = store_sequences_expiry(host->store, log);
 	u->expiry.broker_offset -= log->next_offset;
 	if (r == -EAGAIN)

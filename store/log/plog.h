@@ -153,7 +153,7 @@ struct plog {
 	bool is_unconfirmed;
 	/* No deletion or compaction of the records from this offset on begins. INT64_MAX: none. */
 	int64_t pinned_offset;
-	int64_t uploaded_end; /* see config.awaits_upload; set by the owner */
+	int64_t uploaded_start, uploaded_end; /* see config.awaits_upload; set by the owner */
 	/* All before it was cleaned when that was looked at last; -1: it was not yet. */
 	int64_t cleaned_offset;
 	/* No record is left of the erasures up to this index; see store_erase_keys(). */

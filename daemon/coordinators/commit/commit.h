@@ -26,7 +26,8 @@
  * If the stored records are deleted before the search and the leader has forgotten their sender,
  * nothing shows that they were stored. The engine then prefers a duplicate to a loss. An atomic
  * commit does not have that gap, because it controls the deletion. In a cluster, the owners keep
- * their senders from being forgotten (daemon/broker/horizon.h).
+ * their senders from being forgotten (daemon/broker/horizon.h), and delete-records waits if a full
+ * table could drop one (sequences_allow_deletion()).
  *
  * The engine calls an owner only to read or recognize a batch, and only from within the owner's own
  * call. An owner that has to wait repeats its call in a later round, which the engine requests.

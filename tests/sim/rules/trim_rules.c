@@ -1,6 +1,10 @@
 /* Checks that no failover brings back the records of a successful delete-records. */
+#include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/rules/simrules.h"
 
+#include "store/sequences.h"
+
+#include <errno.h>
 #include <fcntl.h>
 
 #define TOPIC "trimmed"
@@ -155,6 +159,92 @@ static void new_records_at_deleted_offsets_stay(struct program *p)
 	WHILE_MS(p, 500, shown_start(p, absent) == 3 && shown_start(p, third) == 3);
 }
 
+/* ---- A commit that stays unfinished while more senders follow than a table has room for ---- */
+
+#define FLOOD_CNT (SENDERS_MAX + 8192)
+#define DELETE_FIRST "delete-records " TOPIC " 0 4\n"
+
+static int64_t leader_end(struct program *p)
+{
+	return script_end_of(p->c, TOPIC, 0, leader(p));
+}
+
+/* Its second topic accepts no records. */
+static struct transact_client begin_stuck_commit(struct program *p)
+{
+	struct transact_client k = {
+		.program = p, .id = "k", .producer = -1, .epoch = -1, .timeout_us = 200000
+	};
+	struct transact_batch b = { .cnt = 1 };
+
+	script_make_topic(p, "stuck", 1);
+	UNTIL(p, !transact_retries(&k, transact_init(&k)));
+	for (unsigned i = 0; i < 2; i++) {
+		k.topic = i ? "stuck" : TOPIC;
+		TRANSACT_RETRY(&k, transact_begin(&k));
+		TRANSACT_RETRY(&k, transact_send(&k, &b, 1));
+	}
+	script_put(p, "stuck/config", "min.insync.replicas=4\n");
+	program_sleep(p, SETTLE_US);
+	UNTIL(p, (transact_retries(&k, transact_finish(&k, true)), leader_end(p) == 4));
+	transact_disconnect(&k);
+	return k;
+}
+
+static void flood_with_commits(struct program *p)
+{
+	struct be_partition *part =
+		host_topic_find(p->c->fleet.v[leader(p)].m.fs->host, TOPIC)->parts[0];
+	const struct record rec = { .key_len = RECORD_NULL, .timestamp_ms = -1 };
+	struct part_appended done;
+	struct be_why why;
+
+	for (int64_t i = 1; i <= FLOOD_CNT; i++) {
+		const struct part_origin from = { .kind = ORIGIN_COMMIT, .sender = 1000 + i };
+
+		MUST(p, !part_append(part, PART_RECORDS(&rec, 1), &from, NULL, &done, &why));
+		if (i % 512 == 0)
+			UNTIL(p, part_view(part)->end == 4 + i);
+	}
+	/* The replicas save their tables. */
+	program_sleep(p, 12 * SETTLE_US);
+}
+
+/* Neither the coordinator nor the leader remembers anything that it has not stored. */
+static void finish_after_failovers(struct program *p, struct transact_client *k)
+{
+	rules_restart(p, leader(p), false);
+	UNTIL(p, script_coordinator(p->c) < p->c->cnt);
+	rules_restart(p, script_coordinator(p->c), false);
+	script_put(p, "stuck/config", "min.insync.replicas=\n");
+	/* This succeeds only when the commit is complete. */
+	TRANSACT_RETRY(k, transact_init(k));
+	transact_disconnect(k);
+	MUST(p, leader_end(p) == 4 + FLOOD_CNT);
+}
+
+static void a_deleted_commit_outlasts_a_flood(struct program *p)
+{
+	struct transact_client k = begin_stuck_commit(p);
+
+	MUST(p, !program_administer(p, "control", DELETE_FIRST));
+	flood_with_commits(p);
+	finish_after_failovers(p, &k);
+}
+
+static void a_deletion_after_a_flood_waits_for_the_commit(struct program *p)
+{
+	struct transact_client k = begin_stuck_commit(p);
+	int r;
+
+	flood_with_commits(p);
+	r = program_administer(p, "control", DELETE_FIRST);
+	finish_after_failovers(p, &k);
+	MUST(p, r == -EHOSTUNREACH);
+	program_sleep(p, 30000000);
+	MUST(p, !program_administer(p, "control", DELETE_FIRST));
+}
+
 static const struct script all[] = {
 	RULE(a_failover_keeps_the_deletion, 3),
 	RULE(every_replica_has_stored_the_deletion, 3),
@@ -163,6 +253,8 @@ static const struct script all[] = {
 	RULE(a_dead_follower_is_not_awaited, 3),
 	RULE(a_replica_that_was_down_leads, 3),
 	RULE(new_records_at_deleted_offsets_stay, 5),
+	RULE(a_deleted_commit_outlasts_a_flood, 3),
+	RULE(a_deletion_after_a_flood_waits_for_the_commit, 3),
 };
 
 int main(int argc, char **argv)

@@ -142,6 +142,21 @@ static void test_transactions_do_not_evict_a_client(void **state)
 	assert_int_equal(check(0, 1, 1), SEQUENCE_NEXT);
 }
 
+/* A jump of the offsets puts nearly all senders before their middle. */
+static void test_an_eviction_spares_the_newest_senders(void **state)
+{
+	for (int64_t id = 1; id < SENDERS_MAX; id++)
+		put_as(SEQUENCE_BROKER, id, 0, 1, id);
+	put_as(SEQUENCE_BROKER, SENDERS_MAX, 0, 1, 1 << 30);
+	put_as(SEQUENCE_BROKER, SENDERS_MAX + 1, 0, 1, 1 << 30 | 1);
+	assert_in_range(t.cnt, SENDERS_KEPT, SENDERS_MAX - 1);
+	assert_false(sequences_allow_deletion(&t, 2, 1));
+	/* A sender from before the horizon shows that all earlier commits are finished. */
+	assert_true(sequences_allow_deletion(&t, 40000, 40000));
+	assert_false(sequences_allow_deletion(&t, 40001, 40000));
+	assert_true(sequences_allow_deletion(&t, 1 << 30, 60000));
+}
+
 /* Each transaction is a new sender, of which the last 1,000 have not expired. */
 static void test_finished_transactions_do_not_accumulate(void **state)
 {
@@ -196,6 +211,7 @@ int main(void)
 		CASE(test_a_hole_makes_a_gap_uncertain),
 		CASE(test_expiry),
 		CASE(test_transactions_do_not_evict_a_client),
+		CASE(test_an_eviction_spares_the_newest_senders),
 		CASE(test_finished_transactions_do_not_accumulate),
 		CASE(test_a_follower_gets_the_senders_of_removed_records),
 	};
