@@ -79,6 +79,9 @@ struct topic_erasure {
 	bool is_reported;
 	uint64_t settled_version;
 	bool must_withdraw; /* the report delays an import */
+	/* No erasure has ended after changed_index. One that this process has not seen has ended by
+	 * joined_index. */
+	uint64_t changed_index, joined_index;
 };
 
 /* The broker owns topics and partitions. A pointer to either stays valid while its holder has a
@@ -217,6 +220,7 @@ struct be_partition {
 	struct part_expiry *expiry;
 	/* Owned; NULL unless erasures are pending (part_erase.h). */
 	struct part_erasures *erasures;
+	int64_t erased_end; /* the highest end of all erasures that this process has seen */
 
 	/* For the mount: parked reads and poll handles that wait for new records, and the group
 	 * streams that are assigned this partition. */

@@ -31,6 +31,7 @@ void part_set_erasures(struct be_partition *p, struct erased_keys keys)
 		p->erasures = fund_calloc(1, sizeof(*p->erasures));
 		p->erasures->keys = keys;
 	}
+	p->erased_end = MAX(p->erased_end, keys.end);
 	p->topic->erasure.change_cnt++;
 	/* The copies that readers still hold will not be filtered once the erasure has ended. */
 	part_far_discard(p);

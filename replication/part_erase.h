@@ -78,4 +78,17 @@ MUST_CHECK int part_count_hidden(struct be_partition *p, int64_t offset, int64_t
  */
 MUST_CHECK int part_before_import(struct be_partition *p, int64_t offset);
 
+/*
+ * Whether copies of the records from this offset on could undo an erasure that has ended, so that
+ * nothing would remove them again. `applied` is the metadata index of their sender when it read
+ * them. An erasure ends only when no log has its records, so any later copy is safe.
+ */
+static inline bool part_may_restore_erased(const struct be_partition *p, int64_t offset,
+					   uint64_t applied)
+{
+	const struct topic_erasure *t = &p->topic->erasure;
+
+	return applied < t->joined_index || (offset < p->erased_end && applied < t->changed_index);
+}
+
 #endif

@@ -320,7 +320,9 @@ static void publish(struct be_topic *t, const struct metadata_erasures *all)
 
 void key_erasure_on_topic(struct broker *b, struct be_topic *t, const struct metadata_topic *mt)
 {
+	const uint64_t applied = metadata_applied_index(host_metadata(&b->host));
 	struct topic_erasure *e = &t->erasure;
+	const uint32_t change_cnt = e->change_cnt;
 	struct erasure_report own;
 
 	e->is_possible = mt->own.key_index;
@@ -332,6 +334,11 @@ void key_erasure_on_topic(struct broker *b, struct be_topic *t, const struct met
 	e->has_begun = true;
 	e->pending_cnt = mt->erasures->cnt;
 	publish(t, mt->erasures);
+	if (e->change_cnt != change_cnt)
+		e->changed_index = applied;
+	/* Once this process has registered, no erasure ends without its report. */
+	if (!b->host.ready || parts_are_rejoining(b->host.parts))
+		e->joined_index = applied;
 	own = own_report(&b->host, mt);
 	if (!e->pending_cnt)
 		e->settled_version = 0;

@@ -3,6 +3,7 @@
  * sends and dispatches their messages.
  */
 #include "daemon/cluster/cluster_impl.h"
+#include "replication/part_erase.h"
 #include "replication/part_replica.h"
 
 #include "lib/base/log.h"
@@ -23,6 +24,18 @@
 static struct cluster *cluster_of(void *ctx)
 {
 	return ((struct host *)ctx)->cluster;
+}
+
+/* Whether copies of records say how old they are; see part_may_restore_erased(). */
+static bool uses_stamps(const struct cluster *c, const struct be_partition *p)
+{
+	return p->topic->erasure.has_begun &&
+	       metadata_version(host_metadata(c->host)) >= SINCE_STAMPED_COPIES;
+}
+
+static uint64_t stamp_of(const struct cluster *c, const struct be_partition *p)
+{
+	return uses_stamps(c, p) ? metadata_applied_index(host_metadata(c->host)) : 0;
 }
 
 static const struct wire_partition *address_of(struct cluster *c, const struct be_partition *p)
@@ -53,7 +66,7 @@ static void send_records(void *ctx, struct be_partition *p, uint32_t node,
 {
 	struct cluster *c = cluster_of(ctx);
 
-	wire_put_records(&c->out, address_of(c, p), a);
+	wire_put_records(&c->out, address_of(c, p), stamp_of(c, p), a);
 	compress_send(c, node, batches, len,
 		      compress_is_wanted(c, node, len) && is_plain(batches, len));
 }
@@ -154,7 +167,7 @@ static void send_repair_response(void *ctx, struct be_partition *p, uint32_t nod
 {
 	struct cluster *c = cluster_of(ctx);
 
-	wire_put_mend(&c->out, address_of(c, p));
+	wire_put_mend(&c->out, address_of(c, p), stamp_of(c, p));
 	cluster_send_with(c, node, batches, len);
 }
 
@@ -215,6 +228,14 @@ void parts_tell_moves(struct cluster *c)
 	}
 }
 
+/* Such a response counts as lost, so its request is repeated. */
+static bool is_stale_copy(const struct cluster *c, const struct be_partition *p,
+			  const struct wire_message *m)
+{
+	return (m->kind == WIRE_RECORDS || m->kind == WIRE_MEND) && m->len && uses_stamps(c, p) &&
+	       part_may_restore_erased(p, m->kind == WIRE_RECORDS ? m->answer.end : 0, m->stamp);
+}
+
 void parts_on_message(struct cluster *c, uint32_t node, const struct wire_message *m)
 {
 	struct be_topic *t = host_stored_topic(c->host, m->part.topic_id);
@@ -223,6 +244,8 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 	if (!t || m->part.partition >= t->part_cnt)
 		return;
 	p = t->parts[m->part.partition];
+	if (is_stale_copy(c, p, m))
+		return;
 	if (m->kind == WIRE_FETCH && m->fetch.node == node)
 		part_on_fetch(p, &m->fetch);
 	else if (m->kind == WIRE_RECORDS)

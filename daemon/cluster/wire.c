@@ -189,6 +189,26 @@ static void get_partition(struct cursor *c, struct wire_partition *ret)
 	ret->partition = cur_get_le32(c);
 }
 
+/* This bit of the partition's number says that a metadata index follows. */
+#define PARTITION_STAMPED (1U << 31)
+
+static void put_stamped(struct buf *b, const struct wire_partition *p, uint64_t stamp)
+{
+	buf_put(b, p->topic_id, 16);
+	buf_put_le32(b, p->partition | (stamp ? PARTITION_STAMPED : 0));
+	if (stamp)
+		buf_put_le64(b, stamp);
+}
+
+static void get_stamp(struct cursor *c, struct wire_message *ret)
+{
+	ret->stamp = ret->part.partition & PARTITION_STAMPED ? cur_get_le64(c) : 0;
+	if (ret->stamp)
+		ret->part.partition &= ~PARTITION_STAMPED;
+	if (ret->part.partition & PARTITION_STAMPED)
+		c->err = -EBADMSG;
+}
+
 void wire_put_fetch(struct buf *b, const struct wire_partition *p, const struct replica_fetch *f)
 {
 	buf_put_u8(b, WIRE_FETCH);
@@ -225,10 +245,11 @@ static void get_fetch(struct cursor *c, struct replica_fetch *ret)
 		c->err = -EBADMSG;
 }
 
-void wire_put_records(struct buf *b, const struct wire_partition *p, const struct replica_answer *a)
+void wire_put_records(struct buf *b, const struct wire_partition *p, uint64_t stamp,
+		      const struct replica_answer *a)
 {
 	buf_put_u8(b, WIRE_RECORDS);
-	put_partition(b, p);
+	put_stamped(b, p, stamp);
 	buf_put_le32(b, (uint32_t)a->epoch);
 	buf_put_le64(b, (uint64_t)a->end);
 	buf_put_le32(b, (uint32_t)a->last_epoch);
@@ -410,10 +431,10 @@ void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset
 		buf_put_le64(b, (uint64_t)purged_end);
 }
 
-void wire_put_mend(struct buf *b, const struct wire_partition *p)
+void wire_put_mend(struct buf *b, const struct wire_partition *p, uint64_t stamp)
 {
 	buf_put_u8(b, WIRE_MEND);
-	put_partition(b, p);
+	put_stamped(b, p, stamp);
 }
 
 static void get_offset(struct cursor *c, int64_t *ret)
@@ -682,6 +703,7 @@ static int get_of_partition(struct cursor *c, struct wire_message *ret)
 		get_fetch(c, &ret->fetch);
 		return 0;
 	case WIRE_RECORDS:
+		get_stamp(c, ret);
 		get_answer(c, &ret->answer);
 		return 0;
 	case WIRE_APPEND:
@@ -704,6 +726,7 @@ static int get_of_partition(struct cursor *c, struct wire_message *ret)
 			get_purged_end(c, &ret->purged_end);
 		return 0;
 	case WIRE_MEND:
+		get_stamp(c, ret);
 		return 0;
 	case WIRE_LOOK:
 		get_look(c, &ret->look);

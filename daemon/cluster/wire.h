@@ -122,6 +122,7 @@ struct wire_message {
 		struct raft_message raft;
 	};
 	struct wire_partition part; /* for messages about a partition */
+	uint64_t stamp; /* in WIRE_RECORDS and WIRE_MEND: the sender's metadata index, or 0 */
 	struct replica_fetch fetch;
 	struct replica_answer answer;
 	struct append_head append;
@@ -161,7 +162,7 @@ void wire_put_raft(struct buf *b, const struct raft_message *m);
 /* The command follows. */
 void wire_put_fetch(struct buf *b, const struct wire_partition *p, const struct replica_fetch *f);
 /* Batches follow. */
-void wire_put_records(struct buf *b, const struct wire_partition *p,
+void wire_put_records(struct buf *b, const struct wire_partition *p, uint64_t stamp,
 		      const struct replica_answer *a);
 
 /* The data follows. */
@@ -206,7 +207,7 @@ void wire_put_offset(struct buf *b, enum wire_kind kind, const struct wire_parti
 void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset,
 		   int64_t purged_end);
 /* Batches follow. */
-void wire_put_mend(struct buf *b, const struct wire_partition *p);
+void wire_put_mend(struct buf *b, const struct wire_partition *p, uint64_t stamp);
 
 MUST_CHECK int wire_get(const void *data, size_t len, struct wire_message *ret);
 

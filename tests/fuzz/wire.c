@@ -17,7 +17,7 @@ static void put_partition(const struct wire_message *m, struct buf *b)
 		wire_put_fetch(b, &m->part, &m->fetch);
 		break;
 	case WIRE_RECORDS:
-		wire_put_records(b, &m->part, &m->answer);
+		wire_put_records(b, &m->part, m->stamp, &m->answer);
 		break;
 	case WIRE_APPEND:
 		wire_put_append(b, &m->part, &m->append);
@@ -42,7 +42,7 @@ static void put_partition(const struct wire_message *m, struct buf *b)
 		wire_put_lack(b, &m->part, m->lack, m->purged_end);
 		break;
 	case WIRE_MEND:
-		wire_put_mend(b, &m->part);
+		wire_put_mend(b, &m->part, m->stamp);
 		break;
 	default:
 		CHECK(m->kind == WIRE_REMOTE);

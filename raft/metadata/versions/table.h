@@ -37,6 +37,7 @@
 	X(COMMON_DEFAULTS, 12) /* No default depends on the release that created the cluster */ \
 	X(PRIVATE_LOGINS, 12) \
 	X(EMPTY_REJOIN, 13) /* "A removed broker cannot bring back erased records" */ \
+	X(STAMPED_COPIES, 13) /* "A delayed response cannot bring back erased records" */ \
 	X(KEY_CLAIMS, 13) /* An append by key can have no records (replication/part_claim.h) */
 
 /* enum wire_kind */

@@ -57,7 +57,15 @@ void simnet_post(struct simnet *n, struct packet *p)
 	struct way *w = &n->ways[p->from][p->to];
 	int64_t takes_us = n->delay_us + 40 + (int64_t)rnd(n, 300);
 	bool is_message = p->kind == PACKET_MESSAGE;
+	const struct interception *i = &n->interception;
 
+	if (is_message && i->text && p->to == i->to &&
+	    memmem(p->data, p->len, i->text, strlen(i->text))) {
+		if (!i->first->len)
+			buf_put(i->first, p->data, p->len);
+		free(p);
+		return;
+	}
 	n->counts.bytes += p->len;
 	if (n->bytes_per_ms) {
 		w->busy_us = MAX(w->busy_us, *n->now_us) + (int64_t)p->len * 1000 / n->bytes_per_ms;
@@ -294,6 +302,11 @@ bool simnet_is_cut(const struct simnet *n, unsigned from, unsigned to)
 void simnet_drop_dials(struct simnet *n, unsigned from, unsigned to, bool drops)
 {
 	n->ways[from][to].drops_dials = drops;
+}
+
+void simnet_intercept(struct simnet *n, unsigned to, const char *text, struct buf *first)
+{
+	n->interception = (struct interception){ to, text, first };
 }
 
 void *simnet_owner(const struct simnet *n, unsigned host)

@@ -14,6 +14,7 @@
 #ifndef TOPICFS_TESTS_SIMNET_H
 #define TOPICFS_TESTS_SIMNET_H
 
+#include "lib/base/buf.h"
 #include "lib/net/tcp.h"
 
 #define SIMNET_HOSTS 8
@@ -47,6 +48,10 @@ void simnet_cut(struct simnet *n, unsigned from, unsigned to, bool is_cut);
 bool simnet_is_cut(const struct simnet *n, unsigned from, unsigned to);
 /* Drops the attempts of `from` to connect to `to`. The opposite connection is not affected. */
 void simnet_drop_dials(struct simnet *n, unsigned from, unsigned to, bool drops);
+
+/* Drops the messages to that host which contain the text, and copies the first one to `first` if
+ * that is empty. It borrows both until the text is NULL. */
+void simnet_intercept(struct simnet *n, unsigned to, const char *text, struct buf *first);
 
 /* Returns the time of the next arrival, or INT64_MAX if no packet is in flight. */
 int64_t simnet_next_us(const struct simnet *n);

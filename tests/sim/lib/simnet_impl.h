@@ -92,6 +92,11 @@ struct simnet {
 	struct end *ends[SIMNET_HOSTS]; /* of running processes, which own them */
 	struct list packets;		/* sorted by arrival time */
 	struct simnet_counts counts;
+	struct interception {
+		unsigned to;
+		const char *text;
+		struct buf *first;
+	} interception;
 };
 
 bool simnet_happens(struct simnet *n, unsigned one_in);

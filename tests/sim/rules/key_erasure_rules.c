@@ -1,8 +1,10 @@
 /* Checks what an erasure hides, what it waits for, and what it keeps. */
 #include "tests/sim/kafka/simtransact.h"
+#include "tests/sim/lib/simdamage.h"
 #include "tests/sim/lib/simerasure.h"
 #include "tests/sim/rules/simrules.h"
 
+#include "daemon/cluster/cluster_impl.h"
 #include "store/log/plog.h"
 
 #include <errno.h>
@@ -180,6 +182,66 @@ static void a_new_replica_erases_its_copy(struct program *p)
 	UNTIL(p, script_copy(p->c, TOPIC, 0, other) == IN_SYNC);
 	pin(p, INT64_MAX);
 	await_erasure(p);
+}
+
+/* ---- Responses that a relay delivers after the erasure has ended ---- */
+
+/* Every copy of the first batches has this text, before and after the erasure. */
+#define IN_EVERY_COPY "a1"
+
+/* Returns when the broker has asked for its first batches again. It does not get them. */
+static void damage(struct program *p, unsigned i, const char *kind, bool restarts,
+		   struct buf *response)
+{
+	const struct files f = simdamage_files(rules_log(p, TOPIC, i));
+
+	if (restarts) {
+		simcluster_end(p->c, i);
+		UNTIL(p, !p->c->fleet.v[i].is_up);
+	}
+	simdamage_apply(p->c, i, &f, 0, simdamage_kind(kind));
+	simnet_intercept(p->c->fleet.net, i, IN_EVERY_COPY, response);
+	p->c->fleet.v[i].options.config.scrub_ms = 100;
+	if (restarts)
+		script_start(p, i);
+	UNTIL(p, response->len);
+}
+
+static void check_delayed_response(struct program *p, const char *kind, bool restarts)
+{
+	const unsigned i = script_another(p->c, leader(p), leader(p));
+	struct simnet *net = p->c->fleet.net;
+	struct buf first = {}, second = {};
+	struct wire_message m;
+
+	/* Closes the first segment. */
+	MUST(p, !program_config(p, program_mount(p), TOPIC, "segment.ms=1\n"));
+	program_sleep(p, SETTLE_US);
+	script_put(p, TOPIC "/keys/b/all", SECRET "4\n");
+	program_sleep(p, SETTLE_US);
+	damage(p, i, kind, true, &first);
+	MUST(p, memmem(first.data, first.len, SECRET, strlen(SECRET)));
+	simnet_intercept(net, i, NULL, NULL);
+	erase(p);
+	await_erasure(p);
+	damage(p, i, kind, restarts, &second);
+	MUST(p, !wire_get(first.data, first.len, &m));
+	parts_on_message(simnet_owner(net, i), leader(p) + 1, &m);
+	simnet_intercept(net, i, NULL, NULL);
+	buf_fini(&first);
+	buf_fini(&second);
+	UNTIL(p, !rules_log(p, TOPIC, i)->is_damaged && script_copy(p->c, TOPIC, 0, i) == IN_SYNC);
+	await_erasure(p);
+}
+
+static void a_delayed_fetch_restores_nothing(struct program *p)
+{
+	check_delayed_response(p, "no_directory", true);
+}
+
+static void a_delayed_repair_restores_nothing(struct program *p)
+{
+	check_delayed_response(p, "only_header", false);
 }
 
 static void stage(struct transact_client *k, const char *key, uint32_t sequence)
@@ -365,6 +427,8 @@ static const struct script all[] = {
 	RULE(a_power_loss_does_not_end_the_erasure, 3),
 	RULE(a_broker_that_was_down_serves_nothing_erased, 3),
 	RULE(a_new_replica_erases_its_copy, 5),
+	RULE(a_delayed_fetch_restores_nothing, 3),
+	RULE(a_delayed_repair_restores_nothing, 3),
 	RULE(a_later_commit_is_a_new_write, 1),
 	RULE(a_later_commit_is_a_new_write, 3),
 	RULE(a_later_abort_leaves_nothing, 1),

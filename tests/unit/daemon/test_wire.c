@@ -397,7 +397,7 @@ static void test_its_answer(void **state)
 				    .want_stable = 7 };
 	size_t end_at = FIELDS_AT + 4, cut_end_at = end_at + 8 + 4 + 2 + 4;
 
-	wire_put_records(&b, &part, &a);
+	wire_put_records(&b, &part, 0, &a);
 	get(b.len);
 	assert_int_equal(got.len, 0);
 	buf_put_str(&b, "batches");
@@ -424,9 +424,26 @@ static void test_its_answer(void **state)
 	assert_int_equal(got.answer.cut_gap, 0);
 	a.cut_gap = 8;
 	buf_reset(&b);
-	wire_put_records(&b, &part, &a);
+	wire_put_records(&b, &part, 0, &a);
 	get(b.len);
 	assert_int_equal(got.answer.cut_gap, 8);
+}
+
+static void test_copies_with_a_metadata_index(void **state)
+{
+	for (unsigned is_repair = 0; is_repair < 2; is_repair++) {
+		buf_reset(&b);
+		if (is_repair)
+			wire_put_mend(&b, &part, 77);
+		else
+			wire_put_records(&b, &part, 77, &(struct replica_answer){});
+		buf_put_str(&b, "batches");
+		assert_int_equal(wire_get(b.data, b.len, &got), 0);
+		assert_part();
+		assert_data("batches");
+		assert_int_equal(got.stamp, 77);
+		assert_refuses_le64(FIELDS_AT, 0);
+	}
 }
 
 static void test_an_append(void **state)
@@ -692,6 +709,7 @@ int main(void)
 		TEST(test_a_piece_of_a_snapshot),
 		TEST(test_a_fetch),
 		TEST(test_its_answer),
+		TEST(test_copies_with_a_metadata_index),
 		TEST(test_an_append),
 		TEST(test_what_came_of_it),
 		TEST(test_a_claim),
