@@ -16,6 +16,9 @@ static bool can_end(const struct line_grammar *g, struct buf *line, size_t len, 
 {
 	char message[SENTENCE_MAX];
 
+	if (g->has_numbers && len > 1 && !memcmp(line->data + len - 2, "=0", 2) && rest.len &&
+	    isdigit((unsigned char)*rest.text))
+		return false;
 	for (struct word endings = word_of(g->endings); endings.len;) {
 		const struct word ending = word_take_item(&endings, '|');
 

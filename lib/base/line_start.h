@@ -19,6 +19,7 @@ struct line_grammar {
 	void *ctx;
 	struct buf words;
 	const char *endings;
+	bool has_numbers; /* no digit continues the value in NAME=0 */
 };
 
 /* Tries the completions on the parser, and frees the words. Fails with -EINVAL and the parser's
