@@ -4,6 +4,7 @@
 The first blocks alone are three times larger than the cache."""
 import base64
 import contextlib
+import errno
 import glob
 import os
 import random
@@ -73,6 +74,24 @@ def read_messages(path, cnt):
             assert_eq(LINE_LEN - 1, len(os.read(fd, 1000)))
 
 
+def read_one_record():
+    """The age of a group's lag takes a block of each partition. `metrics` asks for it, and so does
+    the health check if the lag exceeds 100,000 records. Neither may count here."""
+    path = member(MNT, "first")
+    write("groups/first/seek", f"t {ROUNDS * LINES - 90000 // PARTITIONS}\n")
+    take(path, 1)
+    wait_until(lambda: delete_group("first"))
+
+
+def delete_group(name):
+    try:
+        os.rmdir(f"{MNT}/groups/{name}")
+    except OSError as e:
+        assert_eq(errno.EBUSY, e.errno)
+        return False
+    return True
+
+
 def seek_and_read():
     path = member(MNT, "seeker")
     write("groups/seeker/seek", "t 2020-01-01T00:00:00Z\n")
@@ -124,13 +143,13 @@ def check_purge():
 os.mkdir(STORE)
 ports = free_ports(1)
 with Broker("--set", f"remote.storage.url={URL}", "--set", "log.retention.check.interval.ms=100",
-            "--set", "remote.snapshot.interval.ms=100",
+            "--set", "remote.snapshot.interval.ms=100", "--set", "remote.check.interval.ms=0",
             "--listen", f"127.0.0.1:{ports[0]}") as broker:
     wanted = fill()
     stored = sum(map(int, re.findall(rb"remote_bytes=(\d+)", read("t/status"))))
     once = stored * 1.2
     with downloads("the first record of a group", 3 << 20):
-        take(member(MNT, "first"), 1)
+        read_one_record()
     for title, reader in {
         "group": lambda: assert_eq(wanted, take(member(MNT, "lines"))),
         "group in json": lambda: take(member(MNT, "json") + ".json"),
