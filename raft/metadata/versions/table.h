@@ -38,6 +38,7 @@
 	X(PRIVATE_LOGINS, 12) \
 	X(EMPTY_REJOIN, 13) /* "A removed broker cannot bring back erased records" */ \
 	X(SYNC_QUORUM, 13) /* "A record is committed when a quorum has synced it" */ \
+	X(STAMPED_COPIES, 13) /* "A delayed response cannot bring back erased records" */ \
 	X(KEY_CLAIMS, 13) /* An append by key can have no records (replication/part_claim.h) */
 
 /* enum wire_kind */
