@@ -69,7 +69,7 @@ daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
 	cluster_plan.c cluster_rebalance.c cluster_scope.c cluster_throttle.c \
 	cluster_fitness.c cluster_peers.c cluster_rejoin.c cluster_send.c cluster_versions.c \
 	cluster_compress.c cluster_stop.c codec_queue.c wire.c wire_compressed.c wire_version.c \
-	cluster_health.c cluster_loss.c
+	cluster_health.c cluster_delays.c sync_window.c cluster_loss.c
 daemon/cluster_USES := daemon/config/version.h raft/metadata/versions lib/protocol store lib/net \
 	raft/core raft/metadata replication fusefs raft/metalog daemon/core \
 	daemon/coordinators/groups daemon/coordinators/producers daemon/coordinators/transactions \
@@ -178,5 +178,5 @@ FOLDERS += daemon
 daemon_TESTS := test_cluster.c test_config.c test_covered.c test_environment.c \
 	test_metalog.c test_mount_scope.c test_mounts.c test_options.c test_originals.c \
 	test_producer.c test_quorum.c test_quorum_snapshot.c test_transactions.c \
-	test_verify.c test_wire.c
+	test_sync_window.c test_verify.c test_wire.c
 daemon_CHECKS := test_cluster

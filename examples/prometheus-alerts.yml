@@ -7,15 +7,15 @@ groups:
   - name: topicfs
     rules:
       - alert: TopicfsProducerLatency
-        expr: histogram_quantile(0.95, rate(topicfs_append_seconds_bucket[5m])) > 0.05
+        expr: histogram_quantile(0.95, rate(topicfs_publish_seconds_bucket[5m])) > 0.05
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: Append latency (p95) is above 50 ms on {{ $labels.instance }}
+          summary: Publish latency (p95) is above 50 ms on {{ $labels.instance }}
           description: >-
-            The 95th percentile is {{ $value | humanizeDuration }}. Check fsync latency and the
-            disk.
+            The 95th percentile is {{ $value | humanizeDuration }}. topicfs_publish_stage_seconds
+            shows where the time goes.
 
       - alert: TopicfsBrokerStalls
         expr: increase(topicfs_round_seconds_count[10m]) - ignoring (le)
@@ -274,6 +274,24 @@ groups:
           severity: warning
         annotations:
           summary: Writers on {{ $labels.instance }} wait for the disk
+
+      - alert: TopicfsBrokerSlow
+        expr: topicfs_health_problems{name="broker-slow"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of {{ $labels.instance }} syncs far more slowly than the others
+          description: The health file has the sync times.
+
+      - alert: TopicfsUserThrottled
+        expr: topicfs_health_problems{name="user-throttled"} > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: A quota delays a user on {{ $labels.instance }}
+          description: The health file names the user and the quota.
 
       - alert: TopicfsRecordsCorrupt
         expr: topicfs_health_problems{name="records-corrupt"} > 0

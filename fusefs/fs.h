@@ -12,6 +12,7 @@
 #include "fusefs/lock.h"
 #include "fusefs/read/range_index.h"
 #include "fusefs/slots.h"
+#include "replication/part_latency.h"
 #include "replication/partition.h"
 #include "replication/record_check.h"
 

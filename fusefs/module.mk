@@ -1,6 +1,6 @@
 # What every folder of the file layer may include.
 fusefs_BELOW := lib/record replication/part.h replication/partition.h replication/record_check.h \
-	daemon/core/backend daemon/core/callers
+	replication/part_latency.h daemon/core/backend daemon/core/callers
 
 # Requests, names, open files and parked requests.
 FOLDERS += fusefs

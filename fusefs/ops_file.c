@@ -324,6 +324,12 @@ static bool is_reload(const struct handle *h, const char *data, size_t len)
 	       (!memcmp(data, "reload", 6) || !memcmp(data, "resume", 6));
 }
 
+/* A guest's own mount times its requests. */
+static bool publishes(const struct handle *h)
+{
+	return h->can_write && !h->is_guests && throttle_has_records(h, QUOTA_PRODUCE);
+}
+
 void ops_write(struct fs_req *req, struct handle *h, const struct file_write *wr)
 {
 	WORK_ON(object_of(h).kind, object_of(h).name);
@@ -336,6 +342,9 @@ void ops_write(struct fs_req *req, struct handle *h, const struct file_write *wr
 	    transaction_guard_refuses(req, h, (struct word){ data, len }) ||
 	    throttle_delays_write(req->fs, req, h, len))
 		return;
+	if (req->stage_ticks)
+		parts_time(req->fs->parts, LATENCY_QUEUE, req->stage_ticks);
+	req->stage_ticks = 0;
 	w = where_of(h);
 	ops = ops_for(req, h);
 	if (node_is_control(h->kind) && !is_reload(h, data, len) && ops != &remote_file_ops &&
@@ -364,6 +373,8 @@ void op_write(struct fs_req *req, struct handle *h)
 	const struct fs_args *in = &req->in;
 	const struct file_write wr = { in->data.text, in->data.len, in->pos, (int)in->flags };
 
+	if (publishes(h))
+		fs_req_time_publish(req);
 	if (in->write_flags & FS_WRITE_MAPPED) {
 		fs_refuse_handle(req, -EPERM, h,
 				 "changes to a shared mapping are discarded: use write() instead");
@@ -466,6 +477,8 @@ void op_fsync(struct fs_req *req, struct handle *h)
 {
 	const struct file_ops *ops;
 
+	if (publishes(h))
+		fs_req_time_publish(req);
 	if (refuse_lost(req, h) || held_line_fsync(req, h))
 		return;
 	ops = ops_for(req, h);

@@ -230,6 +230,8 @@ void redo_on_done(struct fs *fs, struct parked *p)
 
 void redo_on_turn(struct fs *fs, struct parked *p, bool has_turn)
 {
+	if (p->req->stage_ticks)
+		p->req->stage_ticks = parts_time(fs->parts, LATENCY_THROTTLE, p->req->stage_ticks);
 	p->req->attempts.turn = has_turn ? TURN_GRANTED : TURN_NONE;
 	redo_on_done(fs, p);
 }

@@ -88,6 +88,20 @@ void fs_req_interrupt(struct fs_req *req)
 	free_if_done(req);
 }
 
+void fs_req_time_publish(struct fs_req *req)
+{
+	if (!req->publish_ticks)
+		req->publish_ticks = req->stage_ticks = stopwatch_ticks();
+}
+
+static void count_latency(const struct fs_req *req, size_t reply_len)
+{
+	if (req->publish_ticks)
+		parts_time(req->fs->parts, LATENCY_PUBLISH, req->publish_ticks);
+	else if (req->fetch_ticks && reply_len)
+		parts_time(req->fs->parts, LATENCY_FETCH, req->fetch_ticks);
+}
+
 int fs_reply(struct fs_req *req, const struct fs_reply *reply)
 {
 	/* At shutdown, the file may have been freed before the request. */
@@ -104,6 +118,7 @@ int fs_reply(struct fs_req *req, const struct fs_reply *reply)
 	if (reply->err && req->fs->request == req)
 		transaction_guard_fail_open(req, reply->err);
 	req->is_answered = true;
+	count_latency(req, reply->data.len + reply->more.len);
 	r = req->transport->reply(req, reply);
 	free_if_done(req);
 	return r;
@@ -116,6 +131,7 @@ bool fs_reply_spliced(struct fs_req *req, const struct part_bytes *extents, unsi
 	if (!req->transport->splice || !req->transport->splice(req, extents, cnt, len))
 		return false;
 	req->is_answered = true;
+	count_latency(req, len);
 	free_if_done(req);
 	return true;
 }

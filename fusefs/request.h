@@ -190,6 +190,8 @@ struct fs_req {
 	uint64_t created; /* the node of an FS_CREATE that has become an FS_OPEN, or 0 */
 	bool is_interrupted, is_answered;
 	bool is_intercepted; /* this attempt's reply goes to the file's interceptor */
+	/* For the latency metrics, in stopwatch_ticks(). 0: that time is not being measured. */
+	uint64_t publish_ticks, stage_ticks, fetch_ticks;
 
 	/* Private. */
 	unsigned use_cnt; /* attempts and interrupt handlers that are running */
@@ -222,6 +224,8 @@ void fs_req_interrupt(struct fs_req *req);
 MUST_CHECK int fs_req_keep(struct fs_req *req);
 /* Sets the handler for this attempt, and calls it if the request is already interrupted. */
 void fs_req_on_interrupt(struct fs_req *req, fs_interrupt_fn *handler, void *ctx);
+/* Counts the time from the first such call until the reply as the latency of publishing. */
+void fs_req_time_publish(struct fs_req *req);
 
 /* These end the request, which then stays valid only for the rest of a running attempt. The result
  * is that of fs_transport.reply. */

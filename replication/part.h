@@ -296,6 +296,8 @@ struct part_events {
 	 * which can be 0, and the size of a response that counts toward the limit. */
 	int64_t (*may_move)(void *ctx, uint32_t node);
 	void (*moved)(void *ctx, uint32_t node, size_t len);
+	/* A follower has acknowledged records that were sent this long ago. May be NULL. */
+	void (*acknowledged)(void *ctx, uint32_t node, int64_t delay_us);
 	/* Ask a replica to delete the records before this offset, and respond with the log start.
 	 * Only the leader deletes. */
 	void (*trim)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);

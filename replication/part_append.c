@@ -233,7 +233,8 @@ static int append_locally(struct be_partition *p, const struct part_payload *wha
 	else if (!r)
 		r = part_store_payload(p, what, skipped, label, &done);
 	explain_error(p, r, why);
-	histogram_put(&all->appends, stopwatch_us(&all->clock, start));
+	all->append_us = stopwatch_us(&all->clock, start);
+	histogram_put(&all->appends, all->append_us);
 	if (r)
 		return r;
 	/* The append is acknowledged at once, with consecutive offsets. */
@@ -413,6 +414,7 @@ int part_wait(struct be_partition *p, enum part_until until, struct completion *
 
 		all->starts[i].token = token;
 		all->starts[i].ticks = stopwatch_ticks();
+		all->starts[i].is_internal = p->topic->internal;
 	}
 	return r;
 }
@@ -421,7 +423,10 @@ void part_on_synced(struct parts *all, struct completion *token)
 {
 	unsigned i = start_slot(all, token);
 
-	if (token && all->starts[i].token == token)
+	if (token && all->starts[i].token == token) {
 		histogram_put(&all->syncs, stopwatch_us(&all->clock, all->starts[i].ticks));
+		if (!all->starts[i].is_internal)
+			parts_time(all, LATENCY_SYNC, all->starts[i].ticks);
+	}
 	part_complete(all, token, 0, NULL);
 }

@@ -38,6 +38,7 @@ struct pending_append {
 	bool is_promised;	   /* see receipts_promise() */
 	int32_t first_epoch;	   /* the leader epoch in which it began */
 	struct list waiters;
+	uint64_t synced_ticks; /* when the local log had synced it, as the leader; otherwise 0 */
 	/* For an append by key: the committed end when it began, and this leader's rejection. */
 	int64_t known_end, conflict_end;
 	int conflict_err;
@@ -53,6 +54,8 @@ struct append_result {
 struct waiter {
 	struct list link;
 	struct completion *token;
+	uint64_t since_ticks; /* 0: the latency metrics do not count this wait */
+	bool awaits_sync;
 };
 
 static struct parts *all_of(const struct part_replica *pr)
@@ -138,8 +141,13 @@ static void finish(struct part_replica *pr, struct pending_append *s, int err,
 		remember(pr, s);
 		update_receipts(pr, s);
 	}
-	LIST_FOREACH(pos, &s->waiters)
-		part_complete(all, LIST_ENTRY(pos, struct waiter, link)->token, err, why);
+	LIST_FOREACH(pos, &s->waiters) {
+		const struct waiter *w = LIST_ENTRY(pos, struct waiter, link);
+
+		if (w->since_ticks)
+			parts_time_wait(all, w->since_ticks, w->awaits_sync, s->synced_ticks);
+		part_complete(all, w->token, err, why);
+	}
 	pending_free(pr, s);
 }
 
@@ -415,6 +423,7 @@ static bool is_newest(const struct part_replica *pr, const struct pending_append
 static int wait_for(struct part_replica *pr, struct pending_append *s, enum part_until until,
 		    struct completion *token)
 {
+	const struct be_topic *t = pr->part->topic;
 	struct waiter *w;
 
 	if (is_durable(pr, s)) {
@@ -434,6 +443,9 @@ static int wait_for(struct part_replica *pr, struct pending_append *s, enum part
 	if (until == PART_WRITTEN)
 		end_promise(pr, s, false);
 	w->token = token;
+	w->awaits_sync = until == PART_STABLE || (until == PART_COMMITTED && topic_syncs_each(t));
+	w->since_ticks =
+		!t->internal && (s->head.cnt || until == PART_STABLE) ? stopwatch_ticks() : 0;
 	list_init(&w->link);
 	list_put(&s->waiters, &w->link);
 	all_of(pr)->waiting_cnt++;
@@ -621,6 +633,8 @@ static void step_leader(struct part_replica *pr, struct pending_append *s)
 	if (!r && s->head.until == PART_STABLE)
 		part_replica_want_stable(pr, s->end);
 	pr->done_end = s->end;
+	if (!r && !s->synced_ticks && pr->r.stable >= s->end)
+		s->synced_ticks = stopwatch_ticks();
 	if (!r && is_durable(pr, s))
 		finish(pr, s, 0, NULL);
 	else if (r && is_final(s, r))

@@ -249,6 +249,7 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 		 const struct part_stored *stored, struct part_appended *ret, struct be_why *why)
 {
 	struct plog *log = pr->part->log;
+	const uint64_t start = stopwatch_ticks();
 	struct plog_appended done;
 	int r = admit(pr, h, why);
 
@@ -273,6 +274,8 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 				 r == -EIO && *log->fault ? log->fault : log_errno_name(r));
 		return r;
 	}
+	if (!pr->part->topic->internal)
+		histogram_put(&all_of(pr)->appends, stopwatch_us(&all_of(pr)->clock, start));
 	/* An append is atomic and contiguous. */
 	POST(done.base_offset + (h->cnt - stored->cnt) == log->next_offset);
 	*ret = (struct part_appended){ .offset = done.base_offset,

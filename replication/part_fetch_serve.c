@@ -473,6 +473,7 @@ void part_feed_end(struct part_replica *pr)
 
 static void take_fetch(struct part_replica *pr, struct follower *to, const struct replica_fetch *f)
 {
+	const struct part_events *events = &all_of(pr)->events;
 	const struct replica_fetch old = to->fetch;
 
 	to->fetch = *f;
@@ -480,6 +481,8 @@ static void take_fetch(struct part_replica *pr, struct follower *to, const struc
 	to->is_matched = flights_on_fetch(&to->flights, f, pr->r.end, all_of(pr)->mono_us);
 	if (to->is_matched)
 		to->told_ms = all_of(pr)->mono_ms;
+	if (to->is_matched && events->acknowledged)
+		events->acknowledged(events->ctx, f->node, to->flights.delay_us);
 	to->owes_fetch = flights_last(&to->flights);
 	if (!to->owes_fetch)
 		return;

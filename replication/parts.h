@@ -6,9 +6,9 @@
 #ifndef TOPICFS_REPLICATION_PARTS_H
 #define TOPICFS_REPLICATION_PARTS_H
 
-#include "lib/base/stopwatch.h"
 #include "lib/base/time/timer.h"
 #include "replication/part.h"
+#include "replication/part_latency.h"
 #include "store/store.h"
 
 #define PART_OWNER 2U /* disk_req.owner of reads that bring bytes into the page cache */
@@ -55,7 +55,8 @@ struct parts {
 	struct list reads;	       /* disk reads in flight for part_fetch() */
 	struct list flushes, unsynced; /* for part_flush_impl.h */
 	struct stopwatch clock;
-	struct histogram appends, syncs;
+	struct histogram appends, syncs, latencies[LATENCY_CNT];
+	int64_t append_us; /* for parts_time_append() */
 	/* For part_replica.c. */
 	uint32_t self; /* the node ID of this broker */
 	unsigned tended_cnt;
@@ -143,6 +144,7 @@ struct parts {
 	struct {
 		struct completion *token;
 		uint64_t ticks;
+		bool is_internal; /* the topic */
 	} starts[256];
 };
 
@@ -163,6 +165,9 @@ void part_leave_log(struct be_partition *p);
 void part_on_config(struct be_partition *p);
 /* Completes the token of a STORE_SYNCED event, and records the latency if part_wait() began it. */
 void part_on_synced(struct parts *all, struct completion *token);
+/* Counts a writer's wait for a replicated partition, which ends now. `synced` is when this broker
+ * synced the records as their leader, or 0. */
+void parts_time_wait(struct parts *all, uint64_t since, bool awaits_sync, uint64_t synced);
 /* Advances the clock of the downloads from the bucket. Returns when to call it again. */
 int64_t parts_tier_tick(struct parts *all, int64_t mono_ms);
 /* Handles a STORE_OPENED event. */

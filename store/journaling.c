@@ -265,6 +265,7 @@ static void ring_write(struct store *s)
 			.buf = pieces[i].buf,
 			.len = pieces[i].len,
 			.pos = pieces[i].pos,
+			.is_awaited = true,
 		};
 	s->stats.journal_writes++;
 	ring_submit_rest(s);

@@ -35,6 +35,7 @@ void broker_clock(struct broker *b)
 	b->host.wall_ms = clock_read_ms(CLOCK_REALTIME);
 	b->host.now_ms = store_stamp_ms(b->host.store, b->host.wall_ms, b->host.mono_us / 1000);
 	b->host.limiter.now_us = b->host.mono_us;
+	b->host.disk->round_us = b->host.mono_us;
 	b->host.timers.now_ms = b->host.mono_us / 1000;
 }
 

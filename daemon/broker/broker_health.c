@@ -13,6 +13,7 @@
 #include "daemon/broker/broker_stats.h"
 #include "daemon/broker/follower.h"
 #include "daemon/broker/gathering.h"
+#include "daemon/cluster/cluster_delays.h"
 #include "daemon/cluster/cluster_health.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/transactions/transactions.h"
@@ -63,6 +64,8 @@ static void scan(struct broker *b, struct health *h)
 	broker_problems(b, &b->health->recent, h);
 	if (b->host.cluster)
 		cluster_health(b->host.cluster, &b->health->unheard, &b->health->restarting, h);
+	if (b->host.cluster)
+		delays_health(b->host.cluster, h);
 	transactions_health(b->host.transactions, h);
 	misplaced_health(&b->front.misplaced, &b->host, h);
 	trash_health(&b->trash, h);

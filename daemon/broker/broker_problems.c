@@ -2,12 +2,14 @@
  * The conditions of `health` that concern this broker's process, disk and replicas.
  */
 #include "daemon/broker/broker_problems.h"
+#include "raft/metadata/access/users.h"
 #include "replication/part_cursor.h"
 #include "replication/part_fitness.h"
 #include "replication/part_replica.h"
 #include "store/log/segment.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 
 /* The thresholds of the alerts TopicfsDiskUsed and TopicfsRequestsWaiting. */
@@ -80,6 +82,29 @@ static void check_memory(const struct host *host, struct recent_count *refusals,
 		health_report(h, HEALTH_MEMORY_EXHAUSTED, HEALTH_SELF, 0,
 			      "requests have failed because the memory budget of %s is used up",
 			      health_size(m->limit).text);
+}
+
+/* Only the user and administrators see the problem. */
+static void check_quotas(const struct host *host, struct health *h)
+{
+	struct acl_object on = host_cluster_object(host);
+	char path[NAME_MAX + 8];
+	struct overdraft o;
+
+	on.mode = 0700;
+	for (uint32_t idx = 0; limiter_next_overdraft(&host->limiter, &idx, &o);) {
+		const struct access_user *user = access_user_find_uid(host_access(host), o.uid);
+
+		if (user)
+			snprintf(path, sizeof(path), "users/%s", user->name);
+		else
+			snprintf(path, sizeof(path), "users/%u", o.uid);
+		on.uid = o.uid;
+		health_report(
+			h, HEALTH_USER_THROTTLED, (struct health_object){ .path = path, .on = &on },
+			host->now_ms - o.age_ms, "the quota %s=%llu delays the user's requests",
+			quota_key_name(o.key), (unsigned long long)o.rate);
+	}
 }
 
 static bool has_corrupt_segment(const struct plog *log)
@@ -192,6 +217,7 @@ void broker_problems(struct broker *b, struct recent_problems *recent, struct he
 			check_retention(host->topics.v[i].what, h);
 	check_quarantine(host, h);
 	check_memory(host, &recent->memory_refusals, h);
+	check_quotas(host, h);
 	if (has_risen(host, &recent->io_errors, errors_cnt(host->fs->errors, EIO)))
 		health_report(h, HEALTH_IO_ERRORS, HEALTH_SELF, 0,
 			      "a call has failed with EIO in the last %s",

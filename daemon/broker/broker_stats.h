@@ -1,4 +1,4 @@
-/* cluster/stats: the disk use and the traffic of every broker that responds. */
+/* cluster/stats: the disk use, latency and traffic of every broker that responds. */
 #ifndef TOPICFS_DAEMON_BROKER_STATS_H
 #define TOPICFS_DAEMON_BROKER_STATS_H
 

@@ -21,22 +21,62 @@
 #include "replication/part_cursor.h"
 #include "store/log/key_index.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+
+/* `label` is empty, or has the form name="value". */
+static void put_samples(struct buf *out, const char *name, const char *label,
+			const struct histogram *h)
+{
+	const char *comma = *label ? "," : "";
+	char labels[64] = "";
+	uint64_t sum = 0;
+
+	for (unsigned i = 0; i < HISTOGRAM_CNT - 1; i++) {
+		sum += h->buckets[i];
+		buf_printf(out, "%s_bucket{%s%sle=\"%u.%06u\"} %llu\n", name, label, comma,
+			   (1U << i) / 1000000, (1U << i) % 1000000, (unsigned long long)sum);
+	}
+	buf_printf(out, "%s_bucket{%s%sle=\"+Inf\"} %llu\n", name, label, comma,
+		   (unsigned long long)h->cnt);
+	if (*label)
+		snprintf(labels, sizeof(labels), "{%s}", label);
+	buf_printf(out, "%s_count%s %llu\n%s_sum%s %.6f\n", name, labels,
+		   (unsigned long long)h->cnt, name, labels, (double)h->sum_us / 1e6);
+}
 
 static void put_histogram(struct buf *out, const char *name, const char *help,
 			  const struct histogram *h)
 {
-	uint64_t sum = 0;
-
 	metrics_family(out, name, "histogram", "seconds", help);
-	for (unsigned i = 0; i < HISTOGRAM_CNT - 1; i++) {
-		sum += h->buckets[i];
-		buf_printf(out, "%s_bucket{le=\"%.6f\"} %llu\n", name, (double)(1ULL << i) / 1e6,
-			   (unsigned long long)sum);
-	}
-	buf_printf(out, "%s_bucket{le=\"+Inf\"} %llu\n", name, (unsigned long long)h->cnt);
-	buf_printf(out, "%s_count %llu\n%s_sum %.6f\n", name, (unsigned long long)h->cnt, name,
-		   (double)h->sum_us / 1e6);
+	put_samples(out, name, "", h);
+}
+
+static void put_latencies(const struct parts *parts, struct buf *out)
+{
+	static const char *const stages[LATENCY_CNT] = {
+		[LATENCY_THROTTLE] = "stage=\"throttle\"",
+		[LATENCY_QUEUE] = "stage=\"queue\"",
+		[LATENCY_SYNC] = "stage=\"sync\"",
+		[LATENCY_REPLICATION] = "stage=\"replication\"",
+	};
+
+	put_histogram(out, "topicfs_publish_seconds", "Latency of requests that publish records.",
+		      &parts->latencies[LATENCY_PUBLISH]);
+	metrics_family(out, "topicfs_publish_stage_seconds", "histogram", "seconds",
+		       "The waits of those requests.");
+	for (unsigned i = LATENCY_THROTTLE; i < LATENCY_CNT; i++)
+		put_samples(out, "topicfs_publish_stage_seconds", stages[i], &parts->latencies[i]);
+	put_histogram(out, "topicfs_fetch_seconds",
+		      "Latency of requests that return records, once those are available.",
+		      &parts->latencies[LATENCY_FETCH]);
+	put_histogram(out, "topicfs_append_seconds", "Time to append to the leader's log.",
+		      &parts->appends);
+	put_histogram(out, "topicfs_fsync_seconds", "Time that writers wait for a sync.",
+		      &parts->syncs);
+	put_histogram(out, "topicfs_disk_sync_seconds",
+		      "Time that the disk takes for a sync that commits records.",
+		      &parts->disk->syncs);
 }
 
 static void put_stalled_reads(const struct parts *parts, struct buf *out)
@@ -203,10 +243,7 @@ static void put_build(struct broker *b, struct buf *out)
 static void put_traffic(struct broker *b, struct buf *out)
 {
 	busiest_metrics(&b->busiest, &b->host, out);
-	put_histogram(out, "topicfs_append_seconds", "Append latency inside the broker.",
-		      &b->host.parts->appends);
-	put_histogram(out, "topicfs_fsync_seconds", "Latency of fsync requests.",
-		      &b->host.parts->syncs);
+	put_latencies(b->host.parts, out);
 	put_histogram(out, "topicfs_round_seconds", "Duration of the event loop's rounds.",
 		      &b->rounds);
 	metrics_family(out, "topicfs_round_cpu_max_seconds", "gauge", "seconds",

@@ -7,6 +7,7 @@
 
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/codec_queue.h"
+#include "daemon/cluster/sync_window.h"
 #include "daemon/cluster/wire.h"
 #include "lib/net/net.h"
 #include "raft/metadata/balance.h"
@@ -127,6 +128,10 @@ struct peer {
 	 */
 	uint64_t move_sum;
 	int64_t move_sum_ms;
+	/* cluster_delays.c: as a follower of this broker, and the sync time in its last heartbeat
+	 */
+	uint64_t acknowledged_cnt, delay_us;
+	uint32_t sync_us;
 	/* cluster_links.c */
 	int64_t met_ms, heard_ms; /* when it connected, and when it last sent a message directly */
 	int64_t readings_ms;	  /* when its last heartbeat arrived */
@@ -194,8 +199,9 @@ struct cluster {
 	int64_t feeds_until_ms;	     /* a peer may be fetching from this broker until then */
 	struct completion versioned; /* cluster_versions.c: of the proposal in flight */
 	bool is_versioning;
-	bool awaits_raise;    /* it does not register until the metadata has WIRE_OLDEST */
-	bool has_met_too_old; /* it has reached a broker below WIRE_OLDEST */
+	bool awaits_raise;	  /* it does not register until the metadata has WIRE_OLDEST */
+	bool has_met_too_old;	  /* it has reached a broker below WIRE_OLDEST */
+	struct sync_window syncs; /* cluster_delays.c */
 	/* cluster_throttle.c */
 	struct throttle throttle;
 	uint64_t moves_counted_index;

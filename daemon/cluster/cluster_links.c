@@ -11,9 +11,11 @@
  * protocol between brokers tolerates. It never duplicates one: a sender counts the rejections of an
  * append to learn that none of its attempts is still in flight (part_append_send.c).
  *
- * A heartbeat also has the sender's wall clock, which protects expiry (store/retention.c),
- * and its metadata index, which shows a broker without a quorum that it has missed changes.
+ * A heartbeat also has the sender's wall clock, which protects expiry (store/retention.c), its
+ * metadata index, which shows a broker without a quorum that it has missed changes, and its sync
+ * time (cluster_delays.c).
  */
+#include "daemon/cluster/cluster_delays.h"
 #include "daemon/cluster/cluster_impl.h"
 
 #include "lib/base/clock.h"
@@ -149,9 +151,11 @@ static void share_clocks(const struct cluster *c)
 static void send_heartbeats(struct cluster *c, bool has_changed)
 {
 	/* The uncorrected clock. Otherwise one wrong clock could come back as a second vote. */
-	const struct wire_readings own = { .wall_ms = MAX(clock_read_ms(CLOCK_REALTIME), 0),
-					   .applied =
-						   metadata_applied_index(host_metadata(c->host)) };
+	const struct wire_readings own = {
+		.wall_ms = MAX(clock_read_ms(CLOCK_REALTIME), 0),
+		.applied = metadata_applied_index(host_metadata(c->host)),
+		.sync_us = delays_sync_us(c),
+	};
 	struct buf links;
 
 	buf_init(&links);
@@ -161,14 +165,17 @@ static void send_heartbeats(struct cluster *c, bool has_changed)
 	wire_put_readings(&links, &own);
 	for (unsigned i = 0; i < c->peer_cnt && !buf_err(&links); i++) {
 		struct peer *p = &c->peers[i];
+		size_t len = links.len;
 
 		if (!can_relay(c, p) ||
 		    (!has_changed &&
 		     c->mono_ms - p->beat_ms <= interval_ms(c, p) - heartbeat_ms(c)))
 			continue;
 		p->beat_ms = c->mono_ms;
+		if (cluster_peer_version(c, p->node) < SINCE_SYNC_TIMES)
+			len -= WIRE_SYNC_TIME_LEN;
 		wire_put_kind(&c->out, WIRE_LINKS);
-		cluster_send_direct(c, p->node, links.data, links.len);
+		cluster_send_direct(c, p->node, links.data, len);
 	}
 	buf_fini(&links);
 	c->heartbeat_ms = c->mono_ms;
@@ -199,6 +206,7 @@ void links_step(struct cluster *c)
 			p->direct_ms = c->mono_ms;
 		log_route(c, p);
 	}
+	delays_step(c);
 	if (has_changed || c->mono_ms >= links_deadline(c))
 		send_heartbeats(c, has_changed);
 }
@@ -218,6 +226,7 @@ void links_on_heartbeat(struct cluster *c, struct peer *p, const struct wire_mes
 		if (!net_is_mount(p->node))
 			c->applied_elsewhere = MAX(c->applied_elsewhere, readings.applied);
 		p->readings_ms = c->mono_ms;
+		p->sync_us = readings.sync_us;
 		take_clock(c, p, readings.wall_ms - host_mono_us() / 1000);
 		if (is_first && c->host && c->host->meta)
 			share_clocks(c);

@@ -2,6 +2,7 @@
  * The cluster's part of /metrics. Only one broker counts each fact, so that sums over all brokers
  * are correct: the leader counts a partition, and the controller counts a session.
  */
+#include "daemon/cluster/cluster_delays.h"
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/config/version.h"
 #include "replication/part_replica.h"
@@ -202,6 +203,7 @@ void cluster_metrics(struct cluster *c, struct buf *out)
 {
 	put_partitions(c, out);
 	fitness_metrics(c, out);
+	delays_metrics(c, out);
 	put_brokers(c, out);
 	put_metadata(c, out);
 	put_rejected(c, out);

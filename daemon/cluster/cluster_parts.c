@@ -2,6 +2,7 @@
  * Connects replicated partitions (part_replica.c) to the cluster. Passes them their metadata, and
  * sends and dispatches their messages.
  */
+#include "daemon/cluster/cluster_delays.h"
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/part_erase.h"
 #include "replication/part_replica.h"
@@ -450,6 +451,7 @@ void cluster_part_events(struct part_events *events)
 	events->is_relayed = is_relayed;
 	events->may_move = throttle_allows;
 	events->moved = throttle_charge;
+	events->acknowledged = delays_on_acknowledged;
 }
 
 static void place(struct cluster *c, struct be_topic *t, uint32_t first, uint32_t end)

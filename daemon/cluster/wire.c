@@ -593,6 +593,7 @@ void wire_put_readings(struct buf *b, const struct wire_readings *r)
 	wire_put_link(b, 0, WIRE_LINK_NONE);
 	buf_put_le64(b, (uint64_t)r->wall_ms);
 	buf_put_le64(b, r->applied);
+	buf_put_le32(b, r->sync_us);
 }
 
 bool wire_find_readings(const void *data, size_t len, struct wire_readings *ret)
@@ -610,6 +611,7 @@ bool wire_find_readings(const void *data, size_t len, struct wire_readings *ret)
 	if (c.err || ms > INT64_MAX / 4)
 		return false;
 	*ret = (struct wire_readings){ .wall_ms = (int64_t)ms, .applied = cur_get_le64(&c) };
+	ret->sync_us = cur_get_le32(&c);
 	return true;
 }
 

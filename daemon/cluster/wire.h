@@ -80,6 +80,7 @@ struct wire_session {
 struct wire_readings {
 	int64_t wall_ms;
 	uint64_t applied; /* the last metadata index that it has applied; 0 if it sent none */
+	uint32_t sync_us; /* sync_window_time_us(); 0 if it sent none */
 };
 
 struct wire_everywhere {
@@ -186,6 +187,8 @@ void wire_put_link(struct buf *b, uint32_t node, enum wire_link link);
 enum wire_link wire_find_link(const void *data, size_t len, uint32_t node);
 /* This follows the last link. */
 void wire_put_readings(struct buf *b, const struct wire_readings *r);
+/* The end of the readings, which a peer before SINCE_SYNC_TIMES does not get. */
+#define WIRE_SYNC_TIME_LEN 4U
 bool wire_find_readings(const void *data, size_t len, struct wire_readings *ret);
 /* The message follows. */
 void wire_put_relay(struct buf *b, const struct wire_relay *r);

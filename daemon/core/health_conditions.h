@@ -70,6 +70,10 @@
 	  "'set NAME=VALUE' to cluster/control") \
 	X(DISK_SLOW, "disk-slow", WARNING, \
 	  "use a faster disk, or limit the producers with quotas") \
+	X(BROKER_SLOW, "broker-slow", WARNING, \
+	  "check that disk and whatever else uses it, or drain the broker") \
+	X(USER_THROTTLED, "user-throttled", WARNING, \
+	  "raise the rate in cluster/quotas, unless the delay is intended") \
 	X(REPLICA_UNOPENED, "replica-unopened", WARNING, \
 	  "remove the cause that the broker's log names") \
 	X(UNDER_REPLICATED, "under-replicated", WARNING, \

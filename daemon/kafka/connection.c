@@ -82,6 +82,8 @@ static void respond(struct connection *c, struct request *r)
 		r->response.len = MIN(r->response.len, (size_t)4);
 	if (r->q.key == API_ADD_OFFSETS_TO_TXN)
 		offsets_watch_start(r);
+	if (r->q.key == API_PRODUCE)
+		parts_time(r->host->parts, LATENCY_PUBLISH, r->arrived_ticks);
 	stream_respond_with(c->stream, &r->response, &r->inserts);
 	c->may_release = c->may_release && is_lookup(r->q.key);
 	drop(c, r);
@@ -200,6 +202,8 @@ static bool delays(struct socket_stream *s, const uint8_t *data, size_t len)
 		list_remove(&c->turn.link);
 		return false;
 	}
+	if (q.key == API_PRODUCE && !c->delayed_ticks)
+		c->delayed_ticks = stopwatch_ticks();
 	if (list_is_empty(&c->turn.link))
 		limiter_wait(l, &c->allowance, &c->turn);
 	stream_pause(s, true);
@@ -212,12 +216,16 @@ static void on_request(struct socket_stream *s, const uint8_t *data, size_t len)
 	struct request *r;
 
 	offsets_watch_stop(c);
+	if (c->delayed_ticks)
+		parts_time(c->front->host->parts, LATENCY_THROTTLE, c->delayed_ticks);
 	r = request_start(c->front, &c->owner, c, &s->who, data, len);
 	if (!r) {
 		stream_hang_up(s);
 		return;
 	}
 	r->started_ms = r->host->mono_us / 1000;
+	r->arrived_ticks = c->delayed_ticks ?: r->started_ticks;
+	c->delayed_ticks = 0;
 	list_put(&c->requests, &r->link);
 	c->request_cnt++;
 	r->weight = r->q.key == API_PRODUCE ? len : OTHER_BYTES;

@@ -33,6 +33,7 @@ struct connection {
 	struct allowance allowance;
 	struct limiter_waiter turn;
 	bool has_turn;
+	uint64_t delayed_ticks; /* when it began to wait, if it is a Produce; otherwise 0 */
 };
 
 void connection_service(struct kafka_front *front, struct stream_service *ret);

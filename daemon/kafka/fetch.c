@@ -480,6 +480,8 @@ static void on_sent(struct pass *x)
 		list_put(&served, &e->dirty_link);
 	}
 	list_put_all(&f->session->dirty, &served);
+	if (bytes)
+		parts_time(f->front->host->parts, LATENCY_FETCH, x->request->started_ticks);
 	if (x->request->allowance.rate)
 		limiter_charge(&f->front->host->limiter, &x->request->allowance, bytes);
 	f->last_len = MAX(x->request->response.len, f->last_len - f->last_len / 4);

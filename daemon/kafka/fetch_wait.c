@@ -28,6 +28,7 @@ void fetch_wake(struct fetch *f)
 	timer_cancel(&f->timer);
 	f->front->waiting_cnt--;
 	f->waiter = NULL;
+	r->started_ticks = stopwatch_ticks();
 	request_resume(r);
 }
 

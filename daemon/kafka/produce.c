@@ -413,6 +413,7 @@ static void submit(struct request *r)
 	/* A second run would duplicate the batches that are not idempotent. */
 	PRE(!r->is_submitted);
 	r->is_changing = r->is_submitted = true;
+	parts_time(r->host->parts, LATENCY_QUEUE, r->started_ticks);
 	for (uint32_t i = 0; i < job->produce.cnt; i++)
 		if (job->appends[i].partition)
 			submit_one(&job->appends[i], &in, job->produce.acks);

@@ -111,6 +111,7 @@ struct request *request_start(struct kafka_front *front, struct request_owner *o
 	r->host = front->host;
 	r->owner = owner;
 	r->connection = c;
+	r->started_ticks = stopwatch_ticks();
 	if (c)
 		r->allowance = c->allowance;
 	r->bytes = (struct word){ data, len };

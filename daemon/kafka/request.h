@@ -15,6 +15,7 @@
 #include "daemon/core/host.h"
 #include "lib/base/identity.h"
 #include "lib/protocol/api.h"
+#include "replication/part_latency.h"
 
 /* The most partitions or topics that one request may name. */
 #define REQUEST_PARTITIONS_MAX 131072U
@@ -64,7 +65,10 @@ struct request {
 	/* For the owner. */
 	struct list link;
 	int64_t started_ms; /* monotonic */
-	size_t weight;	    /* the bytes that it counts as in the pipeline */
+	/* For the latency metrics. A Produce may wait for a quota between arriving and starting. A
+	 * Fetch starts again when it is woken. */
+	uint64_t arrived_ticks, started_ticks;
+	size_t weight; /* the bytes that it counts as in the pipeline */
 	bool is_finished, waits_for_turn;
 	bool is_rejected; /* finished without a response; the connection must be closed */
 

@@ -630,6 +630,7 @@ static bool write_at_once(struct session *s)
 					     w->offset, (int)w->flags)
 		    : !produce_at_once(s->fs, h, (const char *)(w + 1), w->size, (int)w->flags))
 		return false;
+	parts_time_append(s->fs->parts);
 	out.head = (struct fuse_out_header){ .len = sizeof(out), .unique = in->unique };
 	out.write = (struct fuse_write_out){ .size = w->size };
 	/* Who asked may be gone: then nobody waits for the answer. */

@@ -7,6 +7,7 @@
 #include "fusefs/file_ops.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/permission/permission.h"
+#include "fusefs/throttle.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -232,6 +233,7 @@ void consume_park(struct file_read *rd)
 	if (!p || !p->req) /* the request was already interrupted */
 		return;
 	p->tries = 0;
+	p->req->fetch_ticks = 0;
 	list_put(consume_list(h), &p->wait.link);
 	if (stream_can_end(&h->options))
 		arm_timer(rd->fs, p);
@@ -315,6 +317,8 @@ void consume_read(struct file_read *rd)
 	}
 	if (h->ops->forward_read && h->ops->forward_read(rd))
 		return;
+	if (!rd->req->fetch_ticks && throttle_has_records(h, QUOTA_CONSUME))
+		rd->req->fetch_ticks = stopwatch_ticks();
 	if (h->ops->bytes && h->mode != READ_JOIN &&
 	    file_memory_refuses(rd->fs, h->uid, h->charged >= rd->size)) {
 		consume_fail(rd, -ENOMEM, FILE_MEMORY_TEXT);

@@ -438,6 +438,8 @@ static void write_and_wait(struct fs *fs, struct fs_req *req, struct handle *h, 
 			producer_of(h)->tail_err = -ENOMEM;
 		return;
 	}
+	if (call == CALL_CLOSE)
+		fs_req_time_publish(req);
 	p->size = len;
 	p->is_write = is_write;
 	p->is_close = call == CALL_CLOSE;

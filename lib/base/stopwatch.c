@@ -25,9 +25,14 @@ uint64_t stopwatch_ticks(void)
 #endif
 }
 
+int64_t stopwatch_span_us(const struct stopwatch *s, uint64_t from, uint64_t to)
+{
+	return to > from && s->per_us ? (int64_t)((to - from) / s->per_us) : 0;
+}
+
 int64_t stopwatch_us(const struct stopwatch *s, uint64_t ticks)
 {
-	return (int64_t)((stopwatch_ticks() - ticks) / MAX(s->per_us, 1U));
+	return stopwatch_span_us(s, ticks, stopwatch_ticks());
 }
 
 void stopwatch_learn(struct stopwatch *s, int64_t mono_us)

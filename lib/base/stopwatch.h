@@ -27,6 +27,8 @@ struct stopwatch {
 uint64_t stopwatch_ticks(void);
 /* Returns the microseconds elapsed since stopwatch_ticks() returned `ticks`. */
 int64_t stopwatch_us(const struct stopwatch *s, uint64_t ticks);
+/* The same between two readings, or 0 if they are out of order. */
+int64_t stopwatch_span_us(const struct stopwatch *s, uint64_t from, uint64_t to);
 void stopwatch_learn(struct stopwatch *s, int64_t mono_us);
 
 #endif

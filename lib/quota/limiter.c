@@ -13,6 +13,11 @@
 /* The longest debt, which prevents an overflow. It is about 23 days. */
 #define DEBT_MAX_NS (2000000 * NS_PER_S)
 #define SWEEP_US 1000000
+/* An overdraft is reported once it is this old. It outlasts a gap, as before an HTTP client's
+ * retry.
+ */
+#define OVERDRAFT_NS (3 * NS_PER_S)
+#define OVERDRAFT_GAP_NS (2 * NS_PER_S)
 
 struct budget {
 	uint64_t owner; /* see owner_of() */
@@ -20,6 +25,12 @@ struct budget {
 	int64_t paid_ns;
 	int64_t retry_ns; /* from then on, one retry is admitted; 0: none was promised */
 	int64_t saves_ns; /* until then, savings are not limited to BURST_NS */
+	/* The last overdraft, which lasts until end_ns. */
+	struct {
+		int64_t since_ns, end_ns;
+		uint64_t rate;
+		uint32_t uid;
+	} over;
 	struct list waiters;
 	struct list link; /* limiter.queued */
 };
@@ -95,7 +106,7 @@ static void sweep(struct limiter *l)
 		struct budget *b = l->budgets[i];
 
 		if (b->paid_ns > now_ns(l) - BURST_NS || b->saves_ns >= now_ns(l) ||
-		    !list_is_empty(&b->waiters))
+		    b->over.end_ns > now_ns(l) || !list_is_empty(&b->waiters))
 			l->budgets[cnt++] = b;
 		else
 			drop(l, b);
@@ -252,6 +263,29 @@ void limiter_charge(struct limiter *l, const struct allowance *a, uint64_t bytes
 	before = MAX(b->paid_ns, now);
 	b->paid_ns = MIN(b->paid_ns + (int64_t)cost_ns, now + DEBT_MAX_NS);
 	l->throttled_ns[a->key] += (uint64_t)MAX(b->paid_ns - before, 0);
+	if (b->paid_ns <= now)
+		return;
+	if (b->over.end_ns <= now)
+		b->over.since_ns = now;
+	b->over.end_ns = b->paid_ns + OVERDRAFT_GAP_NS;
+	b->over.rate = a->rate;
+	b->over.uid = a->uid;
+}
+
+bool limiter_next_overdraft(const struct limiter *l, uint32_t *idx, struct overdraft *ret)
+{
+	while (*idx < l->cnt) {
+		const struct budget *b = l->budgets[(*idx)++];
+		const int64_t last_ns = MIN(now_ns(l), b->over.end_ns - OVERDRAFT_GAP_NS);
+
+		if (!quota_is_rate(b->key) || b->over.end_ns <= now_ns(l) ||
+		    last_ns - b->over.since_ns < OVERDRAFT_NS)
+			continue;
+		*ret = (struct overdraft){ b->over.uid, b->key, b->over.rate,
+					   (now_ns(l) - b->over.since_ns) / NS_PER_MS };
+		return true;
+	}
+	return false;
 }
 
 int64_t limiter_delay_ms(const struct limiter *l, const struct allowance *a)

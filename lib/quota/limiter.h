@@ -93,6 +93,16 @@ int64_t limiter_delay_ms(const struct limiter *l, const struct allowance *a);
  */
 uint32_t limiter_admit(struct limiter *l, const struct allowance *a);
 
+/* A quota's budget that has been overdrawn again and again for several seconds, and still is. */
+struct overdraft {
+	uint32_t uid; /* of a shared budget: the last user that has overdrawn it */
+	enum quota_key key;
+	uint64_t rate;
+	int64_t age_ms;
+};
+/* Finds the next one. *idx starts at 0. */
+bool limiter_next_overdraft(const struct limiter *l, uint32_t *idx, struct overdraft *ret);
+
 /* ---- Connections ---- */
 
 /* Counts a connection. Returns false instead if the user has reached the limit. */

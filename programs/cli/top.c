@@ -1,6 +1,6 @@
 /*
- * topicfs top: reads health, metrics and topics/TOPIC/status, and
- * shows rates. The lag of groups that other brokers coordinate comes from groups/GROUP/lag.
+ * topicfs top: reads health, metrics, cluster/stats and topics/TOPIC/status, and shows the whole
+ * cluster's rates. The lag of groups that other brokers coordinate comes from groups/GROUP/lag.
  *
  * A mount whose broker hangs must not hold the terminal: a thread reads, and the main thread waits
  * for it and for signals. Whoever waits in a FUSE request is only ended by the end of its process,
@@ -16,6 +16,7 @@
 #include "programs/cli/find_mount.h"
 #include "programs/cli/reach.h"
 #include "programs/cli/terminal.h"
+#include "programs/cli/top_stats.h"
 #include "programs/client/text.h"
 
 #include <errno.h>
@@ -33,25 +34,16 @@
 /* Topics whose status is read, and that are shown where there is no window. */
 #define ROW_MAX 200U
 /* Head, blank line and column titles. */
-#define HEAD_LINES 4U
+#define HEAD_LINES 5U
 #define QUEUE_PREFIX "topicfs_queue_age_seconds{group=\""
 #define LAG_PREFIX "topicfs_group_lag_records{group=\""
 /* Every broker has this line for every group. */
 #define GROUP_PREFIX "topicfs_group_members{group=\""
-#define BUSIEST_PREFIX "topicfs_busiest_partition_bytes_per_second{"
+/* Every node has this line for every topic. */
+#define TOPIC_PREFIX "topicfs_topic_segments{topic=\""
 #define BUSIEST_MAX 10U
 /* The time that the first refresh may spend on the groups of other brokers. */
 #define FIRST_LAGS_MS 3000
-
-enum value { RECORDS_IN, BYTES_IN, RECORDS_OUT, BYTES_OUT, SEGMENTS, VALUE_CNT };
-
-static const char *const VALUE_NAMES[VALUE_CNT] = {
-	[RECORDS_IN] = "topicfs_topic_records_in_total",
-	[BYTES_IN] = "topicfs_topic_in_bytes_total",
-	[RECORDS_OUT] = "topicfs_topic_records_out_total",
-	[BYTES_OUT] = "topicfs_topic_out_bytes_total",
-	[SEGMENTS] = "topicfs_topic_segments",
-};
 
 enum total {
 	PARKED,
@@ -82,14 +74,9 @@ static const char *const TOTAL_NAMES[TOTAL_CNT] = {
 
 struct row {
 	char name[TOPIC_NAME_MAX + 1];
-	double now[VALUE_CNT], before[VALUE_CNT];
-	bool seen, is_new;
+	double segments;
+	const struct top_traffic *traffic; /* borrowed from top.stats */
 	struct status_sum status;
-};
-
-struct rank {
-	double key;
-	struct row *row;
 };
 
 struct group_lag {
@@ -98,29 +85,22 @@ struct group_lag {
 	struct lag_sum sum; /* of its `lag` file, if that was read */
 };
 
-struct busy_partition {
-	char name[TOPIC_NAME_MAX + 16];
-	double in, out; /* bytes per second */
-};
-
 struct top {
 	char mount[4096];
 	struct mount broker; /* initialized by the first read, which may block */
 	uint32_t interval_ms;
-	struct row *rows; /* owned */
+	struct row *rows; /* owned; the busiest first */
 	size_t cnt, cap;
-	struct rank *ranks; /* owned; cnt of them */
-	bool is_first;	    /* nothing was read before */
+	bool is_first; /* nothing was read before */
 	double totals[TOTAL_CNT];
-	int64_t at_ms, before_ms;
-	size_t shown; /* rows that fit into the window */
-	int done_fd;  /* the thread's word to the main one */
-	int err;      /* what came of reading */
+	struct top_stats stats;
+	int64_t stats_ms; /* when they were requested */
+	size_t shown;	  /* rows that fit into the window */
+	int done_fd;	  /* the thread's word to the main one */
+	int err;	  /* what came of reading */
 	const char *failed;
 	struct refusal refusal; /* of the last read through a socket */
 	struct buf text, health;
-	struct busy_partition busiest[BUSIEST_MAX];
-	size_t busiest_cnt;
 	struct buf lags; /* of struct group_lag, largest lag first */
 	/* struct group_lag of all groups, now and at the last refresh, by name. `records` is the
 	 * total of the group's `lag` file, or -1. */
@@ -142,16 +122,16 @@ static int read_text(struct top *t, const char *name)
 	return buf_err(&t->text);
 }
 
-static struct row *row_get(struct top *t, const char *name, bool is_new)
+static int take_topic(struct top *t, const char *labels)
 {
-	for (size_t i = 0; i < t->cnt && !is_new; i++)
-		if (!strcmp(t->rows[i].name, name))
-			return &t->rows[i];
+	struct row row = { 0 };
+
+	if (sscanf(labels, "%249[^\"]\"} %lf", row.name, &row.segments) != 2)
+		return 0;
 	if (ARRAY_RESERVE(t->rows, t->cnt, t->cap, 32))
-		return NULL;
-	t->rows[t->cnt] = (struct row){ .is_new = true };
-	snprintf(t->rows[t->cnt].name, sizeof(t->rows[t->cnt].name), "%s", name);
-	return &t->rows[t->cnt++];
+		return -ENOMEM;
+	t->rows[t->cnt++] = row;
+	return 0;
 }
 
 /* Adds one partition's lag to its group. The lines of a group are adjacent in the metrics. */
@@ -251,54 +231,24 @@ static int add_other_lags(struct top *t)
 	return buf_err(&t->lags) ? -ENOMEM : buf_err(&t->old_groups);
 }
 
-/* The metrics have the busiest partition first, and "in" before "out". */
-static void take_busiest(struct top *t, const char *labels)
+static int take_line(struct top *t, const char *line)
 {
-	char topic[TOPIC_NAME_MAX + 1], partition[11], direction[4];
-	struct busy_partition *p = &t->busiest[t->busiest_cnt];
-	int pos = 0;
-
-	sscanf(labels, "topic=\"%249[^\"]\",partition=\"%10[0-9]\",direction=\"%3[a-z]\"}%n", topic,
-	       partition, direction, &pos);
-	if (!pos || t->busiest_cnt == BUSIEST_MAX)
-		return;
-	snprintf(p->name, sizeof(p->name), "%s/%s", topic, partition);
-	*(*direction == 'i' ? &p->in : &p->out) = strtod(labels + pos, NULL);
-	t->busiest_cnt += *direction != 'i';
-}
-
-/* One line of metrics. Lines of one family come topic after topic, so the row is near the hint. */
-static int take_line(struct top *t, const char *line, size_t *hint)
-{
-	char name[128], topic[TOPIC_NAME_MAX + 1];
-	struct row *row = NULL;
+	char name[128];
 	double value;
 
-	if (!strncmp(line, BUSIEST_PREFIX, strlen(BUSIEST_PREFIX)))
-		take_busiest(t, line + strlen(BUSIEST_PREFIX));
+	if (!strncmp(line, TOPIC_PREFIX, strlen(TOPIC_PREFIX)))
+		return take_topic(t, line + strlen(TOPIC_PREFIX));
 	if (!strncmp(line, LAG_PREFIX, strlen(LAG_PREFIX)))
 		return take_lag(&t->lags, line + strlen(LAG_PREFIX));
 	if (!strncmp(line, QUEUE_PREFIX, strlen(QUEUE_PREFIX)))
 		return take_lag(&t->queues, line + strlen(QUEUE_PREFIX));
 	if (!strncmp(line, GROUP_PREFIX, strlen(GROUP_PREFIX)))
 		return take_lag(&t->groups, line + strlen(GROUP_PREFIX));
-	if (sscanf(line, "%127[a-z_]{topic=\"%249[^\"]\"} %lf", name, topic, &value) == 3) {
-		if (*hint < t->cnt && !strcmp(t->rows[*hint].name, topic))
-			row = &t->rows[*hint];
-		else
-			row = row_get(t, topic, t->is_first && !strcmp(name, VALUE_NAMES[0]));
-		if (!row)
-			return -ENOMEM;
-		*hint = (size_t)(row - t->rows) + 1;
-		row->seen = true;
-		for (unsigned i = 0; i < VALUE_CNT; i++)
-			if (!strcmp(name, VALUE_NAMES[i]))
-				row->now[i] = value;
-	} else if (sscanf(line, "%127[a-z_] %lf", name, &value) == 2) {
-		for (unsigned i = 0; i < TOTAL_CNT; i++)
-			if (!strcmp(name, TOTAL_NAMES[i]))
-				t->totals[i] = value;
-	}
+	if (sscanf(line, "%127[a-z_] %lf", name, &value) != 2)
+		return 0;
+	for (unsigned i = 0; i < TOTAL_CNT; i++)
+		if (!strcmp(name, TOTAL_NAMES[i]))
+			t->totals[i] = value;
 	return 0;
 }
 
@@ -306,67 +256,50 @@ static int read_metrics(struct top *t)
 {
 	int r = read_text(t, "metrics");
 	char *line = (char *)t->text.data, *end;
-	size_t hint = 0, to = 0;
 
 	if (r)
 		return r;
-	for (size_t i = 0; i < t->cnt; i++) {
-		memcpy(t->rows[i].before, t->rows[i].now, sizeof(t->rows[i].now));
-		t->rows[i].seen = t->rows[i].is_new = false;
-	}
+	t->cnt = 0;
 	buf_reset(&t->lags);
 	buf_reset(&t->groups);
 	buf_reset(&t->queues);
-	t->busiest_cnt = 0;
 	for (; !r && (end = strchr(line, '\n')); line = end + 1) {
 		*end = '\0';
-		r = take_line(t, line, &hint);
+		r = take_line(t, line);
 	}
 	if (!r)
 		r = add_other_lags(t);
 	buf_sort(&t->lags, sizeof(struct group_lag), lag_cmp);
-	/* Topics that are gone. */
-	for (size_t i = 0; i < t->cnt; i++)
-		if (t->rows[i].seen)
-			t->rows[to++] = t->rows[i];
-	t->cnt = to;
 	t->is_first = false;
 	return r;
 }
 
-static double rate(const struct top *t, const struct row *row, enum value v)
+static int row_cmp(const void *a, const void *b)
 {
-	double ms = (double)MAX(1, t->at_ms - t->before_ms);
-	/* The broker was started again: it counts from zero. */
-	double was = row->before[v] > row->now[v] ? 0 : row->before[v];
+	const struct row *x = a, *y = b;
+	const double more = y->traffic->bytes_in + y->traffic->bytes_out - x->traffic->bytes_in -
+			    x->traffic->bytes_out;
 
-	return row->is_new ? 0 : (row->now[v] - was) * 1000 / ms;
+	return (more > 0) - (more < 0) ?: strcmp(x->name, y->name);
 }
 
-/* Rows keep the order of the metrics, so that a line's row is found at once; ranks are the order in
- * which they are shown. */
-static int rank_cmp(const void *a, const void *b)
+static int read_stats(struct top *t)
 {
-	const struct rank *x = a, *y = b;
+	const int64_t before_ms = t->stats_ms;
+	int r;
 
-	if (x->key != y->key)
-		return x->key < y->key ? 1 : -1;
-	return strcmp(x->row->name, y->row->name);
-}
-
-static int rank_rows(struct top *t)
-{
-	struct rank *ranks = realloc(t->ranks, MAX(1, t->cnt) * sizeof(*ranks));
-
-	if (!ranks)
-		return -ENOMEM;
-	t->ranks = ranks;
-	for (size_t i = 0; i < t->cnt; i++) {
-		struct row *row = &t->rows[i];
-
-		ranks[i] = (struct rank){ rate(t, row, BYTES_IN) + rate(t, row, BYTES_OUT), row };
-	}
-	qsort(ranks, t->cnt, sizeof(*ranks), rank_cmp);
+	t->failed = "cluster/stats";
+	t->stats_ms = clock_read_ms(CLOCK_MONOTONIC);
+	r = read_text(t, "cluster/stats");
+	if (!r)
+		r = top_stats_take(&t->stats, &t->text,
+				   (double)MAX(1, t->stats_ms - before_ms) / 1000);
+	if (r)
+		return r;
+	for (size_t i = 0; i < t->cnt; i++)
+		t->rows[i].traffic = top_stats_topic(&t->stats, t->rows[i].name);
+	if (t->cnt)
+		qsort(t->rows, t->cnt, sizeof(*t->rows), row_cmp);
 	return 0;
 }
 
@@ -381,7 +314,6 @@ static int read_status(struct top *t, struct row *row)
 	r = read_text(t, name);
 	if (r)
 		return r == -ENOENT || r == -EACCES || r == -ESTALE ? 0 : r;
-	row->status = (struct status_sum){ 0 };
 	for (size_t pos = 0; text_line(&t->text, &pos, &line);)
 		status_sum_add(&row->status, line);
 	return 0;
@@ -406,14 +338,12 @@ static void *take_picture(void *arg)
 	bool is_shown = !t->is_first;
 
 	t->failed = "metrics";
-	t->before_ms = t->at_ms;
-	t->at_ms = clock_read_ms(CLOCK_MONOTONIC);
 	t->err = read_metrics(t);
 	if (!t->err)
-		t->err = rank_rows(t);
+		t->err = read_stats(t);
 	for (size_t i = 0; i < t->cnt && i < MIN(t->shown, ROW_MAX) && !t->err; i++) {
 		t->failed = "status";
-		t->err = read_status(t, t->ranks[i].row);
+		t->err = read_status(t, &t->rows[i]);
 	}
 	if (!t->err && is_shown)
 		t->err = read_health(t);
@@ -449,6 +379,14 @@ static const char *size(double v, char ret[16])
 	/* printf() would round a half to even. */
 	tenths = u && v < 100 ? (uint64_t)(v * 10 + 0.5) : (uint64_t)(v + 0.5) * 10;
 	snprintf(ret, 16, "%.*f%s", u && v < 100, (double)tenths / 10, UNITS[u]);
+	return ret;
+}
+
+static const char *duration(double us, char ret[16])
+{
+	if (us < 0)
+		return "-";
+	snprintf(ret, 16, "%.*fms", us < 100 ? 2 : us < 10000, us / 1000);
 	return ret;
 }
 
@@ -506,6 +444,32 @@ static void show_health(const struct top *t, struct screen *s)
 	put_line(s, "%s", "");
 }
 
+static int slowest_first(const void *a, const void *b)
+{
+	const struct top_broker *x = a, *y = b;
+
+	return order_u64(&y->sync_us, &x->sync_us) ?: order_u32(&x->node, &y->node);
+}
+
+/* The slowest broker comes first, because the window cuts the line. */
+static void show_latency(const struct top *t, struct screen *s)
+{
+	struct buf sorted = { 0 }, line = { 0 };
+	const struct top_broker *v;
+	char a[16];
+
+	buf_put(&sorted, t->stats.brokers.data, t->stats.brokers.len);
+	buf_sort(&sorted, sizeof(*v), slowest_first);
+	v = (const struct top_broker *)sorted.data;
+	buf_printf(&line, "publish p99 %s", duration(t->stats.publish_p99_us, a));
+	for (size_t i = 0; i < sorted.len / sizeof(*v) && v[i].sync_us; i++)
+		buf_printf(&line, ", %s%s on %s%u", i ? "" : "sync ",
+			   duration((double)v[i].sync_us, a), i ? "" : "broker ", v[i].node);
+	put_line(s, "%.*s", (int)line.len, line.len ? (const char *)line.data : "");
+	buf_fini(&sorted);
+	buf_fini(&line);
+}
+
 static void show_head(const struct top *t, struct screen *s)
 {
 	char a[16], b[16], c[16], d[16], now[16];
@@ -514,8 +478,8 @@ static void show_head(const struct top *t, struct screen *s)
 	struct tm tm;
 
 	for (size_t i = 0; i < t->cnt; i++) {
-		in += rate(t, &t->rows[i], BYTES_IN);
-		out += rate(t, &t->rows[i], BYTES_OUT);
+		in += t->rows[i].traffic->bytes_in;
+		out += t->rows[i].traffic->bytes_out;
 	}
 	strftime(now, sizeof(now), "%H:%M:%S", localtime_r(&clock, &tm));
 	put_line(s, "%s %s: %zu topics, in %s/s, out %s/s, %.0f waiting, %.0f files open", now,
@@ -523,6 +487,7 @@ static void show_head(const struct top *t, struct screen *s)
 	put_line(s, "disk %s free (reserve %s), journal %s of %s", size(t->totals[FREE], a),
 		 size(t->totals[RESERVE], b), size(t->totals[JOURNAL_USED], c),
 		 size(t->totals[JOURNAL], d));
+	show_latency(t, s);
 	show_health(t, s);
 	put_line(s, "%-24s %5s %8s %8s %8s %8s %8s %8s %s", "TOPIC", "PARTS", "IN/s", "IN B/s",
 		 "OUT B/s", "RECORDS", "SIZE", "SEGMENTS", "OUT OF SYNC");
@@ -549,12 +514,13 @@ static void show_lags(const struct top *t, struct screen *s, size_t cnt)
 
 static void show_busiest(const struct top *t, struct screen *s, size_t cnt)
 {
+	const struct top_traffic *v = (const struct top_traffic *)t->stats.partitions.data;
 	char a[16], b[16];
 
 	put_line(s, "%s", "");
 	put_line(s, "%-39s %8s %8s", "BUSIEST PARTITION", "IN B/s", "OUT B/s");
-	for (const struct busy_partition *p = t->busiest; p < t->busiest + cnt; p++)
-		put_line(s, "%-39s %8s %8s", p->name, size(p->in, a), size(p->out, b));
+	for (const struct top_traffic *p = v; p < v + cnt; p++)
+		put_line(s, "%-39s %8s %8s", p->name, size(p->bytes_in, a), size(p->bytes_out, b));
 }
 
 static void show(const struct top *t, struct screen *s)
@@ -571,21 +537,22 @@ static void show(const struct top *t, struct screen *s)
 	/* Groups get up to a third of a window, and partitions a sixth. A pipe has no height, so it
 	 * loses no topic to them. */
 	groups = MIN(t->lags.len / sizeof(struct group_lag), lines > 3 ? lines / 3 : 0);
-	busiest = MIN(t->busiest_cnt, lines > 9 ? lines / 6 : 0);
+	busiest = MIN(t->stats.partitions.len / sizeof(struct top_traffic),
+		      MIN(lines > 9 ? lines / 6 : 0, BUSIEST_MAX));
 	lines -= (groups ? groups + 2 : 0) + (busiest ? busiest + 2 : 0);
 	rows = MIN(t->cnt, s->is_tty ? lines : ROW_MAX - 1);
 	for (size_t i = 0; i < rows; i++) {
-		const struct row *r = t->ranks[i].row;
+		const struct row *r = &t->rows[i];
 		char a[16], b[16], c[16], d[16], e[16], offline[32] = "";
 
 		if (r->status.offline)
 			snprintf(offline, sizeof(offline), " (%u offline)",
 				 (unsigned)r->status.offline);
 		put_line(s, "%-24s %5u %8s %8s %8s %8s %8s %8.0f %u%s", r->name,
-			 (unsigned)r->status.partitions, human(rate(t, r, RECORDS_IN), a),
-			 size(rate(t, r, BYTES_IN), b), size(rate(t, r, BYTES_OUT), c),
+			 (unsigned)r->status.partitions, human(r->traffic->records_in, a),
+			 size(r->traffic->bytes_in, b), size(r->traffic->bytes_out, c),
 			 human((double)r->status.records, d), size((double)r->status.disk_bytes, e),
-			 r->now[SEGMENTS], (unsigned)r->status.under_replicated, offline);
+			 r->segments, (unsigned)r->status.under_replicated, offline);
 	}
 	if (busiest)
 		show_busiest(t, s, busiest);

@@ -83,6 +83,7 @@ static void acknowledge(struct flights *s, size_t cnt, int64_t now_us)
 		s->round_trip_us = round_trip_us;
 		s->measured_us = now_us;
 	}
+	s->delay_us = now_us - at(s, 0)->sent_us;
 	s->is_confirmed = true;
 	s->progress_us = now_us;
 	s->from = at(s, cnt - 1)->end;

@@ -33,6 +33,7 @@ struct flights {
 	 */
 	int64_t progress_us, progress_end;
 	int64_t round_trip_us, measured_us; /* the shortest recent round trip, and when it ended */
+	int64_t delay_us;  /* from sending the oldest response of the last acknowledgment */
 	bool is_confirmed; /* a response was acknowledged since the last flights_clear() */
 };
 

@@ -395,6 +395,7 @@ int disk_submit(struct disk *d, struct disk_req *req)
 	if (err)
 		return err;
 	req->closes[0] = req->closes[1] = false;
+	req->submitted_us = d->round_us;
 	req->flight_next = d->in_flight;
 	req->flight_prev = &d->in_flight;
 	if (d->in_flight)
@@ -436,7 +437,19 @@ struct disk_req *disk_reap(struct disk *d)
 	req = d->ops->reap(d);
 	if (req)
 		release(d, req);
+	if (req && req->is_awaited)
+		histogram_put(&d->syncs, d->round_us - req->submitted_us);
 	return req;
+}
+
+int64_t disk_longest_sync_us(const struct disk *d)
+{
+	int64_t since_us = d->round_us;
+
+	for (const struct disk_req *req = d->in_flight; req; req = req->flight_next)
+		if (req->is_awaited)
+			since_us = MIN(since_us, req->submitted_us);
+	return d->round_us - since_us;
 }
 
 void disk_put_back(struct disk *d, struct disk_req *req)

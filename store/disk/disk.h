@@ -22,6 +22,7 @@
 #include "lib/base/assert.h"
 #include "lib/base/buf.h"
 #include "lib/base/list.h"
+#include "lib/base/stopwatch.h"
 #include "store/disk/behind.h"
 
 #include <errno.h>
@@ -71,6 +72,7 @@ struct disk_req {
 	void (*call)(struct disk *d, void *buf);
 	bool is_bulk;	  /* a call that only computes, and that appends and syncs may overtake */
 	bool is_urgent;	  /* clients wait for the call, which is short unless is_bulk is set */
+	bool is_awaited;  /* a sync that commits records, which disk.syncs counts */
 	int64_t res;	  /* set when reaped: >= 0, or a negative errno */
 	unsigned owner;	  /* set by the submitter: the recipient */
 	void *ctx;	  /* the submitter's */
@@ -80,6 +82,7 @@ struct disk_req {
 	/* Private to disk.c: the entry in disk.in_flight, and whether reaping closes fd and fd2. */
 	struct disk_req *flight_next, **flight_prev;
 	bool closes[2];
+	int64_t submitted_us; /* disk.round_us at that time */
 };
 
 struct disk_stat {
@@ -172,6 +175,8 @@ struct disk {
 	struct spool *spool; /* borrowed, or NULL */
 	uint32_t spool_cnt;  /* tells it from the earlier ones */
 	int64_t mono_ms;     /* the time of the store's last tick */
+	int64_t round_us;    /* monotonic; the owner may set it in each round, for `syncs` */
+	struct histogram syncs;
 };
 
 /* Waits for the pending appends. Call it before revealing the state of a log, except in a send. */
@@ -273,6 +278,8 @@ MUST_CHECK int disk_random(struct disk *d, void *buf, size_t len);
 MUST_CHECK int disk_submit(struct disk *d, struct disk_req *req);
 /* The next finished request, or NULL. Never waits. */
 struct disk_req *disk_reap(struct disk *d);
+/* The age of the oldest request in flight that has is_awaited, or 0. */
+int64_t disk_longest_sync_us(const struct disk *d);
 /* Releases the descriptors of all requests that have ended and will never be reaped. */
 void disk_abandon(struct disk *d);
 /* It is finished, but for somebody else: disk_reap() gives it again. */

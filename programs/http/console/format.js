@@ -20,6 +20,11 @@ export function bytes(number) {
   return `${number >= 100 || unit === 0 ? Math.round(number) : number.toFixed(1)} ${UNITS[unit]}`;
 }
 
+export function latency(ms) {
+  if (ms == null) return "–";
+  return `${ms < 10 ? Number(ms.toPrecision(2)) : whole.format(Math.round(ms))} ms`;
+}
+
 const SPANS = [["day", 86400000], ["hour", 3600000], ["minute", 60000], ["second", 1000]];
 
 /* Formats a duration, such as "7 days" or "1.5 hours". */

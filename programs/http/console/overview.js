@@ -1,12 +1,13 @@
-// The overview page: cluster health and throughput.
+// The overview page: cluster health, throughput and latency.
 
 import { get } from "./api.js";
 import { chart } from "./chart.js";
 import { el, stay, table } from "./dom.js";
-import { bytes, count, plural, rate, time } from "./format.js";
+import { bytes, count, latency, plural, rate, time } from "./format.js";
 import { operationView } from "./moves.js";
 import { problemTable } from "./problems.js";
-import { brokerDisks, busiest, lastSample, onSample, ratePoints } from "./samples.js";
+import { brokerDisks, busiest, gaugePoints, lastSample, onSample, ratePoints, syncTime }
+  from "./samples.js";
 
 const ERRORS = 12;
 
@@ -81,16 +82,21 @@ function diskUse(broker) {
   return `${percent}% of ${bytes(disk.disk_bytes)}`;
 }
 
-function brokers(cluster) {
+function brokers(cluster, problems) {
+  const isSlow = ({ id }) => problems.some(({ name, object }) =>
+    name === "broker-slow" && object === `brokers/${id}`);
   return table("Brokers", ["Broker", "State", "Address", "Rack", "Version",
-    { text: "Disk used", isNumber: true }, { text: "Leader partitions", isNumber: true }],
+    { text: "Disk used", isNumber: true }, { text: "Sync time", isNumber: true },
+    { text: "Leader partitions", isNumber: true }],
     cluster.brokers.map((broker) => el("tr", {},
       el("th", { scope: "row" },
         el("a", { href: `#/brokers/${broker.id}` }, `Broker ${broker.id}`),
         cluster.controller.id === broker.id && el("span.tag", {}, "controller")),
-      el("td", {}, el(`span.state.${broker.state === "up" ? "good" : "bad"}`, {}, broker.state)),
+      el("td", {}, broker.state === "up" && isSlow(broker) ? el("span.state.bad", {}, "slow")
+        : el(`span.state.${broker.state === "up" ? "good" : "bad"}`, {}, broker.state)),
       el("td", {}, broker.address || "–"), el("td", {}, broker.rack || "–"),
       el("td", {}, broker.version ?? "–"), el("td.number", {}, diskUse(broker)),
+      el("td.number", {}, latency(syncTime(broker.id))),
       el("td.number", {}, count(
         usersPartitions(cluster).filter((p) => p.leader === broker.id).length)))));
 }
@@ -107,11 +113,13 @@ export async function overview(page) {
   const { signal } = page, operationTable = operationView(page);
   const records = chart("Records per second", rate);
   const traffic = chart("Bytes per second", bytes);
+  const publishing = chart("Publish latency", latency);
   const draw = () => {
     records.draw([{ name: "in", points: ratePoints("recordsIn") },
       { name: "out", points: ratePoints("recordsOut") }]);
     traffic.draw([{ name: "in", points: ratePoints("bytesIn") },
       { name: "out", points: ratePoints("bytesOut") }]);
+    publishing.draw([{ name: "p99", points: gaugePoints("publishP99") }]);
   };
   onSample(draw, signal);
   draw();
@@ -124,13 +132,13 @@ export async function overview(page) {
       el("h1", {}, "Overview"),
       el("section.problems", {}, el("h2", {}, "Problems"), problemTable(problems, cluster)),
       tiles(cluster),
-      el("div.charts", {}, stay(records), stay(traffic)),
+      el("div.charts", {}, stay(records), stay(traffic), stay(publishing)),
       el("p.hint", {}, "The charts show up to an hour of samples collected by this tab. Reads in "
         + "the lines format are counted in bytes only.", lastSample()
         && cluster.brokers.length > Math.max(brokerDisks().length, 1)
         && " Bytes and records out omit the brokers that are down."),
       el("section", {}, el("h2", {}, "Busiest partitions"), busiestTable()),
-      el("section", {}, el("h2", {}, "Brokers"), brokers(cluster)),
+      el("section", {}, el("h2", {}, "Brokers"), brokers(cluster, problems)),
       operations.length > 0 && el("section", {}, el("h2", {}, "Partition moves"), moves),
       el("section", {}, el("h2", {}, "Recent errors"), errorTable(errors)),
     ];

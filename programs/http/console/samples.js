@@ -32,6 +32,9 @@ let samples = [];
 let turn = 0;
 let partitions = [];
 let disks = [];
+let syncTimes = new Map();
+/* The histogram of the last sample, which maps "ID/BOUND" to a count, and its brokers. */
+let histogram = null;
 /* Groups that the user may not read. Each attempt would add a line to the broker's errors. */
 const denied = new Set();
 const heard = new EventTarget();
@@ -92,6 +95,27 @@ function applyStats(sample, topics, stats) {
     .slice(0, BUSIEST_MAX);
 }
 
+/* The p99 of publishing since the last sample in milliseconds, or null. It interpolates within a
+ * bucket, as Prometheus does. */
+function publishP99(stats) {
+  const old = histogram, grown = new Map();
+  histogram = { brokers: new Set([0, ...disks.map(({ id }) => id)]), counts: new Map() };
+  for (const { id, publish_below_us: bound, requests } of stats) {
+    if (!bound) continue;
+    histogram.counts.set(`${id}/${bound}`, requests);
+    if (!old?.brokers.has(id)) continue;
+    const before = old.counts.get(`${id}/${bound}`) ?? 0;
+    // Counters restart at 0 when the broker restarts.
+    grown.set(bound, (grown.get(bound) ?? 0) + requests - (before > requests ? 0 : before));
+  }
+  let above = [...grown.values()].reduce((sum, cnt) => sum + cnt, 0) / 100;
+  for (const [bound, cnt] of [...grown].sort(([a], [b]) => b - a)) {
+    if (cnt > above) return (bound * (1 - above / cnt / 2)) / 1000;
+    above -= cnt;
+  }
+  return null;
+}
+
 /* Makes the totals grow only by the topics that both samples have. A topic that appears, because it
  * was restored or the login has changed, would otherwise add the traffic of its whole life. */
 function continueTotals(sample, last) {
@@ -132,6 +156,9 @@ async function take() {
       getText("/metrics"), get("topics"), get("cluster/stats")]);
     const [sample, others] = parse(text, topics, Date.now());
     applyStats(sample, topics, stats);
+    sample.publishP99 = publishP99(stats);
+    syncTimes = new Map(stats.filter((line) => line.sync_us)
+      .map((line) => [line.id, line.sync_us / 1000]));
     add(sample);
     await addOthers(others);
     heard.dispatchEvent(new Event("sample"));
@@ -186,6 +213,11 @@ export function busiest() {
 /* The disks of the brokers that have responded for the last sample. */
 export function brokerDisks() {
   return disks;
+}
+
+/* The time that the broker's disk has recently taken per sync in milliseconds, if it is known. */
+export function syncTime(id) {
+  return syncTimes.get(id);
 }
 
 export function lastSample() {

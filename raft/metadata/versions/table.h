@@ -36,6 +36,7 @@
 	X(EARLY_KEY_INDEX, 12) /* Applying key.index=true to several partitions fails */ \
 	X(COMMON_DEFAULTS, 12) /* No default depends on the release that created the cluster */ \
 	X(PRIVATE_LOGINS, 12) \
+	X(SYNC_TIMES, 13) /* A heartbeat has the sender's sync time */ \
 	X(EMPTY_REJOIN, 13) /* "A removed broker cannot bring back erased records" */ \
 	X(SYNC_QUORUM, 13) /* "A record is committed when a quorum has synced it" */ \
 	X(STAMPED_COPIES, 13) /* "A delayed response cannot bring back erased records" */ \

@@ -12,11 +12,13 @@ SUFFIXES = {"counter": ("_total", "_created"), "gauge": ("",),
 
 
 def check_histogram(name, values):
-    buckets = [(float("inf") if "+Inf" in k else float(re.search(r'le="([^"]+)"', k)[1]), v)
-               for k, v in values.items() if k.startswith(name + "_bucket")]
-    assert buckets == sorted(buckets), name
-    assert [v for _, v in buckets] == sorted(v for _, v in buckets), f"{name} is not cumulative"
-    assert values[name + "_count"] == buckets[-1][1], name
+    count = name + "_count"
+    for labels in [k.removeprefix(count) for k in values if k.startswith(count)]:
+        prefix = name + "_bucket" + (labels[:-1] + "," if labels else "{") + 'le="'
+        buckets = [(float(k[len(prefix):-2]), v) for k, v in values.items() if k.startswith(prefix)]
+        assert buckets == sorted(buckets), name
+        assert [v for _, v in buckets] == sorted(v for _, v in buckets), f"{name} is not cumulative"
+        assert values[count + labels] == buckets[-1][1], name
 
 
 def read_metrics(mnt):

@@ -21,11 +21,12 @@ def looks(path: str) -> tuple:
 
 
 def steady(path: str, text: bytes) -> bytes:
-    """Leaves out rates, internal topics and free space, which change between two reads."""
+    """Leaves out rates, sync times, internal topics and free space, which change between reads."""
     if path != "cluster/stats":
         return text
     lines = re.sub(rb" disk_free_bytes=\d+", b"", text).splitlines()
-    return b"\n".join(sorted(line for line in lines if not re.search(b"_rate=|topic=__", line)))
+    return b"\n".join(sorted(line for line in lines
+                             if not re.search(b"_rate=|sync_us=|topic=__", line)))
 
 
 def complete_stats(read_stats) -> bytes:

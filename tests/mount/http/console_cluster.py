@@ -53,6 +53,9 @@ with Cluster() as cluster:
                     if part["leader"] == str(there.number))
         wait_until(lambda: here.append(f"topics/orders/{part}", LINES)
                    or cell(page, "orders", 5) not in (None, "–", "0"), 30, "records come in")
+        p99 = "return import('./samples.js').then((m) => m.lastSample().publishP99)"
+        wait_until(lambda: there.append(f"topics/orders/{part}", LINES) or page.js(p99), 30,
+                   "another broker's latency is sampled")
         page.js("location.hash = '#/'")
         page.see("2 of 3")
         page.see_health(here.mnt)

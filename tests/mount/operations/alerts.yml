@@ -4,20 +4,20 @@ rule_files:
   - ../../../examples/prometheus-alerts.yml
 evaluation_interval: 1m
 tests:
-  # Of 100 appends a minute 6 take between 32.8 and 65.5 ms ("over"), or 4 do.
+  # Of 100 requests a minute 6 take between 32.8 and 65.5 ms ("over"), or 4 do.
   - interval: 1m
     input_series:
-      - series: 'topicfs_append_seconds_bucket{instance="over",le="0.032768"}'
+      - series: 'topicfs_publish_seconds_bucket{instance="over",le="0.032768"}'
         values: 0+90x20
-      - series: 'topicfs_append_seconds_bucket{instance="over",le="0.065536"}'
+      - series: 'topicfs_publish_seconds_bucket{instance="over",le="0.065536"}'
         values: 0+98x20
-      - series: 'topicfs_append_seconds_bucket{instance="over",le="+Inf"}'
+      - series: 'topicfs_publish_seconds_bucket{instance="over",le="+Inf"}'
         values: 0+100x20
-      - series: 'topicfs_append_seconds_bucket{instance="under",le="0.032768"}'
+      - series: 'topicfs_publish_seconds_bucket{instance="under",le="0.032768"}'
         values: 0+94x20
-      - series: 'topicfs_append_seconds_bucket{instance="under",le="0.065536"}'
+      - series: 'topicfs_publish_seconds_bucket{instance="under",le="0.065536"}'
         values: 0+100x20
-      - series: 'topicfs_append_seconds_bucket{instance="under",le="+Inf"}'
+      - series: 'topicfs_publish_seconds_bucket{instance="under",le="+Inf"}'
         values: 0+100x20
     alert_rule_test:
       - alertname: TopicfsProducerLatency
@@ -25,9 +25,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: over}
             exp_annotations:
-              summary: Append latency (p95) is above 50 ms on over
+              summary: Publish latency (p95) is above 50 ms on over
               description: >-
-                The 95th percentile is 53.25ms. Check fsync latency and the disk.
+                The 95th percentile is 53.25ms. topicfs_publish_stage_seconds shows where the time
+                goes.
 
   # One round a minute is slow ("over"), or one in five minutes.
   - interval: 1m

@@ -41,7 +41,10 @@ with (Cluster(nodes=(1,), listed=(1,)) as cluster, Broker(*TIERED), Beside("kafk
     cluster[1].append("links/old/control", b"start\n")
     wait_until(lambda: all(name in cluster[1].read("metrics") for name in (
         b"\ntopicfs_mirror_lag_seconds{", b"\ntopicfs_link_offsets_age_seconds{")))
-    had |= set(re.findall(r"^topicfs_\w+", cluster[1].read("metrics").decode(), re.M))
+    text = cluster[1].read("metrics").decode()
+    had |= set(re.findall(r"^topicfs_\w+", text, re.M))
+    # A single broker has no follower, so these families have no samples.
+    had |= {name + "_total" for name in re.findall(r"^# TYPE (topicfs_follower_\w+)", text, re.M)}
 for text in queries + variables + alerts:
     names = re.findall(r"\btopicfs_\w+", text)
     assert names, text

@@ -38,6 +38,9 @@ with Broker():
     assert rose('topicfs_topic_out_bytes_total{topic="t"}') > 0
     assert_eq(3, rose("topicfs_append_seconds_count"))
     assert_eq(1, rose("topicfs_fsync_seconds_count"))
+    assert_eq(1, rose('topicfs_publish_stage_seconds_count{stage="sync"}'))
+    assert_eq(4, rose("topicfs_publish_seconds_count"), "three writes and an fsync")
+    assert rose("topicfs_fetch_seconds_count") >= 2 and rose("topicfs_disk_sync_seconds_count")
     assert_eq(1, rose('topicfs_refusals_total{errno="EPERM"}'))
     assert after["topicfs_disk_free_bytes"] > after["topicfs_disk_reserve_bytes"] > 0
     for word in ("parked", "damage", "recovery", "disk_free", "reserve"):

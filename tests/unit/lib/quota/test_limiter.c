@@ -226,6 +226,30 @@ static void test_a_huge_charge_overdraws_the_budget(void **state)
 	assert_true(limiter_delay_ms(*state, &a) > 1000);
 }
 
+static bool is_reported(const struct limiter *l)
+{
+	struct overdraft o;
+
+	return limiter_next_overdraft(l, &(uint32_t){ 0 }, &o) && o.uid == ANNA && o.rate == RATE;
+}
+
+static void test_only_a_lasting_overdraft_is_reported(void **state)
+{
+	struct limiter *l = *state;
+	struct allowance a = limiter_allowance(l, ANNA, word_of(""), QUOTA_PRODUCE);
+
+	/* A burst delays the user for a moment, then the user needs the rate, and then it idles. */
+	for (unsigned s = 0; s < 30; s++) {
+		limiter_charge(l, &a, s == 0 || (s >= 10 && s < 20) ? RATE : 1);
+		l->now_us += SECOND_US;
+		limiter_step(l);
+		if (s < 12 || s > 22)
+			assert_false(is_reported(l));
+		else if (s > 13 && s < 20)
+			assert_true(is_reported(l));
+	}
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -239,6 +263,7 @@ int main(void)
 		TEST(test_waiters_do_not_starve_a_client_that_retries),
 		TEST(test_connections_count_before_a_quota_exists),
 		TEST(test_a_huge_charge_overdraws_the_budget),
+		TEST(test_only_a_lasting_overdraft_is_reported),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
