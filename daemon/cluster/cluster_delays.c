@@ -84,7 +84,7 @@ void delays_health(const struct cluster *c, struct health *h)
 				       : " and ",
 			 milliseconds(others[i].us).text, others[i].node);
 	health_report(h, HEALTH_BROKER_SLOW, HEALTH_SELF, 0,
-		      "a sync takes %s, compared with %s, so records commit without this disk if "
+		      "a sync takes %s, compared with %s, but records commit without this disk if "
 		      "enough other replicas have synced them",
 		      milliseconds(delays_sync_us(c)).text, text);
 }

@@ -128,8 +128,7 @@ struct peer {
 	 */
 	uint64_t move_sum;
 	int64_t move_sum_ms;
-	/* cluster_delays.c: as a follower of this broker, and the sync time in its last heartbeat
-	 */
+	/* cluster_delays.c: as a follower of this broker, and its last reported sync time */
 	uint64_t acknowledged_cnt, delay_us;
 	uint32_t sync_us;
 	/* cluster_links.c */

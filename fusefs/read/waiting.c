@@ -273,8 +273,11 @@ void consume_queue(struct file_read *rd)
 {
 	struct parked *p = park_read(rd, PARK_DATA);
 
-	if (p && p->req)
-		list_put(&rd->h->waiting, &p->wait.link);
+	if (!p || !p->req)
+		return;
+	/* The read before it may be waiting for new records. */
+	p->req->fetch_ticks = 0;
+	list_put(&rd->h->waiting, &p->wait.link);
 }
 
 /* Opens the logs of a file that the previous process opened. Returns false if the read was parked

@@ -13,9 +13,7 @@
 /* The longest debt, which prevents an overflow. It is about 23 days. */
 #define DEBT_MAX_NS (2000000 * NS_PER_S)
 #define SWEEP_US 1000000
-/* An overdraft is reported once it is this old. It outlasts a gap, as before an HTTP client's
- * retry.
- */
+/* An overdraft is reported at this age. It outlasts a gap, as before an HTTP client's retry. */
 #define OVERDRAFT_NS (3 * NS_PER_S)
 #define OVERDRAFT_GAP_NS (2 * NS_PER_S)
 
