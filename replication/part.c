@@ -8,6 +8,7 @@
 #include "replication/part_tier_log.h"
 
 #include "lib/base/log.h"
+#include "store/copy.h"
 #include "store/log/key_index.h"
 
 #include <errno.h>
@@ -18,6 +19,8 @@
 #define OPENS_A_TURN 16U
 /* The number of logs that one round opens for part_open_soon(). */
 #define PREFETCHES_A_TURN 64U
+/* The number of logs that part_open_now() syncs one after another in a round. */
+#define SLOW_OPENS_A_TURN 4U
 
 /* A log that is being recovered, and the requests that wait for it. */
 struct opening {
@@ -195,6 +198,35 @@ static int attach_log(struct be_partition *p, struct plog *log, int err, struct 
 	return err == -ESTALE ? -EIO : err;
 }
 
+/* attach_log() syncs the log if necessary. */
+static int open_unsynced(struct be_partition *p, bool create, struct plog **ret)
+{
+	struct plog_config config = *p->topic->log_config;
+
+	config.shows_synced = false;
+	return store_plog(p->topic->all->store, p->topic->home, p->topic->id, p->number, &config,
+			  create, ret);
+}
+
+/* A request needs many logs that a killed process has left unsynced, so they are all synced at
+ * once. A log that fails here reports its error when it is used. */
+static void open_siblings(struct be_partition *p)
+{
+	struct be_topic *t = p->topic;
+	struct be_why why;
+	struct plog *log;
+
+	for (uint32_t i = 0; i < t->part_cnt; i++)
+		if (!t->parts[i]->is_open && !part_is_quarantined(t->parts[i], &why))
+			(void)!open_unsynced(t->parts[i], false, &log);
+	(void)!store_settle_topic(t->all->store, t->id);
+	for (uint32_t i = 0; i < t->part_cnt; i++) {
+		log = store_plog_opened(t->all->store, t->id, i);
+		if (log && t->parts[i] != p && !t->parts[i]->is_open)
+			(void)!attach_log(t->parts[i], log, 0, &why);
+	}
+}
+
 int part_open_now(struct be_partition *p, struct be_why *why)
 {
 	struct parts *all = p->topic->all;
@@ -209,9 +241,12 @@ int part_open_now(struct be_partition *p, struct be_why *why)
 		return -ESTALE;
 	if (part_is_quarantined(p, why))
 		return -EIO;
-	r = store_plog(all->store, p->topic->home, p->topic->id, p->number, p->topic->log_config,
-		       true, &log);
-	return attach_log(p, log, r, why);
+	r = open_unsynced(p, true, &log);
+	if (!r && !p->replica && topic_syncs_each(p->topic) &&
+	    log->synced.next_offset < log->next_offset && ++all->slow_open_cnt > SLOW_OPENS_A_TURN)
+		open_siblings(p);
+	/* The owners of the siblings may have needed this log too. */
+	return p->is_open ? 0 : attach_log(p, log, r, why);
 }
 
 uint64_t parts_since(const struct parts *all)
@@ -342,7 +377,8 @@ void part_open_soon(struct be_partition *p)
 	struct parts *all = p->topic->all;
 	struct be_why why;
 
-	if (p->opening)
+	/* part_drop_step() repeats the call when the old log is deleted. */
+	if (p->opening || (p->replica && p->replica->is_dropping))
 		return;
 	if (all->prefetches_left) {
 		all->prefetches_left--;
@@ -494,6 +530,7 @@ bool parts_step(struct parts *all)
 
 	all->opens_left = OPENS_A_TURN;
 	all->prefetches_left = PREFETCHES_A_TURN;
+	all->slow_open_cnt = 0;
 	if (can_begin(all))
 		begin_some(all);
 	parts_tier_step(all);

@@ -195,7 +195,7 @@ int part_flush_on_opened(struct be_partition *p)
 
 	p->shows_synced = false;
 	/* A killed process has left records unsynced. Recovery of producers and transactions must
-	 * find them, so they cannot be hidden. */
+	 * find them, so they cannot be hidden. A helper thread has usually synced them. */
 	if (topic_syncs_each(p->topic) && part_must_flush(p, log->next_offset)) {
 		int r = part_sync_now(p);
 

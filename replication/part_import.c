@@ -98,7 +98,7 @@ int part_import_start(struct be_partition *p, int32_t epoch, int64_t offset, str
 	if (r)
 		return r;
 	part_once_forget(p);
-	r = store_restart_log_soon(p->topic->all->store, p->log, offset);
+	r = store_restart_log_soon(p->topic->all->store, p->log, offset, 0);
 	if (!r)
 		announce(p);
 	return explain(p, r, why);

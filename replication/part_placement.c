@@ -156,14 +156,23 @@ bool part_on_dormant(struct be_partition *p, uint32_t leader, int32_t epoch)
 	return true;
 }
 
-static void delete_log(struct be_partition *p, bool may_wait)
+/* Without p->replica, nothing would repeat the call, so it blocks. */
+static int forget_log(struct be_partition *p)
+{
+	struct store *store = p->topic->all->store;
+	struct plog *log = store_plog_opened(store, p->topic->id, p->number);
+
+	if (log)
+		return p->replica ? store_forget_log_soon(store, log)
+				  : store_forget_log(store, log);
+	return p->replica ? store_forget_unopened_soon(store, p->topic->id, p->number)
+			  : store_forget_unopened(store, p->topic->id, p->number);
+}
+
+static void delete_log(struct be_partition *p)
 {
 	struct be_topic *t = p->topic;
-	struct store *store = t->all->store;
-	struct plog *log = store_plog_opened(store, t->id, p->number);
-	int r = !log	   ? store_forget_unopened(store, t->id, p->number)
-		: may_wait ? store_forget_log_soon(store, log)
-			   : store_forget_log(store, log);
+	int r = forget_log(p);
 
 	PRE(!p->log && !p->opening);
 	if (p->replica)
@@ -177,7 +186,7 @@ static void delete_log(struct be_partition *p, bool may_wait)
 		       "the journal or checkpoint still refers to the deleted replica of "
 		       "partition %u",
 		       p->number);
-	r = store_delete(store, t->home, t->id, p->number);
+	r = store_delete(t->all->store, t->home, t->id, p->number);
 	if (r)
 		LOG_AT(LOG_WARN, t->name, r,
 		       "cannot delete partition %u now; it will be deleted at the next startup",
@@ -186,8 +195,12 @@ static void delete_log(struct be_partition *p, bool may_wait)
 
 void part_drop_step(struct part_replica *pr)
 {
-	if (pr->is_dropping)
-		delete_log(pr->part, true);
+	if (!pr->is_dropping)
+		return;
+	delete_log(pr->part);
+	/* The replica has moved back meanwhile. */
+	if (!pr->part->is_elsewhere)
+		part_open_soon(pr->part);
 }
 
 /* Switches to remote reads, and deletes the local replica if there is one. */
@@ -204,7 +217,7 @@ static int drop_local_replica(struct be_partition *p)
 		p->replica->raised_start = p->replica->cold_start = 0;
 	LOG_AT(LOG_INFO, t->name, 0,
 	       "partition %u has moved to other brokers: deleting the local replica", p->number);
-	delete_log(p, p->replica);
+	delete_log(p);
 	return 0;
 }
 
@@ -225,9 +238,6 @@ int part_on_set(struct be_partition *p, uint64_t incarnation, const struct repli
 			part_replica_opened(p);
 	}
 	pr = p->replica;
-	/* The replica has moved back already. */
-	if (pr->is_dropping && !p->is_elsewhere)
-		delete_log(p, false);
 	set_hosted(pr, !p->is_elsewhere);
 	if ((all->is_new || pr->r.incarnation != incarnation ||
 	     !replica_set_equals(&pr->r.set, s)) &&

@@ -56,7 +56,9 @@ enum part_unfit part_unfit(const struct be_partition *p)
 		return PART_FIT;
 	if (p->log)
 		return p->log->is_damaged || pr->uncopyable_end ? PART_DAMAGED : PART_FIT;
-	/* A hosted log starts to open as soon as its metadata is known. */
+	/* A hosted log starts to open as soon as its metadata is known and its old log is gone. */
+	if (pr->is_dropping)
+		return PART_FIT;
 	return !p->opening || pr->repair.open_has_failed ? PART_UNOPENED : PART_FIT;
 }
 

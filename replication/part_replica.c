@@ -307,9 +307,9 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	r = senders_len ? store_restart_sequences(all_of(pr)->store, log, a->start, senders,
 						  senders_len)
 			: 0;
-	/* The partitions of a new mirror share a checkpoint, which send_fetch() writes. */
-	if (!r && a->start && !a->start_pos && !log->next_offset)
-		r = store_restart_log_soon(all_of(pr)->store, log, a->start);
+	/* New replicas share a checkpoint, which send_fetch() writes. */
+	if (!r && a->start && !log->next_offset)
+		r = store_restart_log_soon(all_of(pr)->store, log, a->start, a->start_pos);
 	else if (!r)
 		r = store_restart_log(all_of(pr)->store, log, a->start, a->start_pos);
 	if (r)

@@ -144,6 +144,7 @@ struct parts {
 		struct completion *token;
 		uint64_t ticks;
 	} starts[256];
+	unsigned slow_open_cnt; /* the logs that part_open_now() had to sync in this round */
 };
 
 static inline void part_complete(struct parts *all, struct completion *token, int err,

@@ -105,18 +105,51 @@ int store_settle_log(struct store *s, struct plog *p)
 	return err;
 }
 
-/* Syncs in place all data that is durable only in the journal. */
-static int settle_journal(struct store *s)
+/* Calls store_settle_log() for the chosen open logs. If they are many, it syncs them in parallel.
+ */
+static int settle_logs(struct store *s, store_part_fn *is_chosen, void *ctx)
 {
-	int err = kept_settle(s);
+	unsigned cnt = 0;
+	int err = 0;
 
-	LIST_FOREACH(node, &s->journaled) {
-		struct part *part = LIST_ENTRY(node, struct part, ring_link);
+	LIST_FOREACH(node, &s->parts) {
+		const struct part *part = LIST_ENTRY(node, struct part, all);
 
-		if (!err && part->plog)
+		cnt += part->plog && is_chosen(ctx, part);
+	}
+	if (cnt >= STORE_BATCH_MIN)
+		err = sync_segments(s, is_chosen, ctx) ?: disk_sync_dir(s->disk, ".");
+	if (err)
+		store_fail(s, err, "fsync", "several partitions");
+	LIST_FOREACH(node, &s->parts) {
+		struct part *part = LIST_ENTRY(node, struct part, all);
+
+		if (!err && part->plog && is_chosen(ctx, part))
 			err = store_settle_log(s, part->plog);
 	}
 	return err;
+}
+
+static bool is_unsynced_of(void *topic_id, const struct part *part)
+{
+	return part->plog->synced.next_offset < part->plog->next_offset &&
+	       !memcmp(part->e.topic_id, topic_id, 16);
+}
+
+int store_settle_topic(struct store *s, const uint8_t topic_id[16])
+{
+	return settle_logs(s, is_unsynced_of, (void *)topic_id);
+}
+
+static bool is_journaled(void *unused, const struct part *part)
+{
+	return part->ring_first != NO_BLOCK;
+}
+
+/* Syncs in place all data that is durable only in the journal. */
+static int settle_journal(struct store *s)
+{
+	return kept_settle(s) ?: settle_logs(s, is_journaled, NULL);
 }
 
 /* Erases the partition's slots in `debts`, so that they cannot restore truncated lines. Returns
@@ -378,6 +411,15 @@ static bool has_segments(const struct part *part)
 	return part->e.flags & CHECKPOINT_HAS_POINT && part->e.point.segment_base >= 0;
 }
 
+static void forget_unopened_end(struct part *part)
+{
+	part->exact = false;
+	part->e.point = (struct plog_point){ .segment_base = -1,
+					     .next_offset = part->e.start_offset,
+					     .end_pos = part->e.start_pos,
+					     .max_ts_ms = -1 };
+}
+
 static int forget_ends(struct store *s, store_part_fn *is_chosen, void *ctx, bool in_journal)
 {
 	int err;
@@ -385,13 +427,8 @@ static int forget_ends(struct store *s, store_part_fn *is_chosen, void *ctx, boo
 	LIST_FOREACH(node, &s->parts) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
 
-		if (!is_chosen(ctx, part))
-			continue;
-		part->exact = false;
-		part->e.point = (struct plog_point){ .segment_base = -1,
-						     .next_offset = part->e.start_offset,
-						     .end_pos = part->e.start_pos,
-						     .max_ts_ms = -1 };
+		if (is_chosen(ctx, part))
+			forget_unopened_end(part);
 	}
 	err = ckpt_write_now(s);
 	if (!err && in_journal)
@@ -451,9 +488,9 @@ int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t 
 	return tell_restarted(s, p, empty_log(s, p, offset, pos, true));
 }
 
-int store_restart_log_soon(struct store *s, struct plog *p, int64_t offset)
+int store_restart_log_soon(struct store *s, struct plog *p, int64_t offset, uint64_t pos)
 {
-	return tell_restarted(s, p, empty_log(s, p, offset, 0, false));
+	return tell_restarted(s, p, empty_log(s, p, offset, pos, false));
 }
 
 bool store_is_start_saved(const struct store *s, struct plog *p)
@@ -482,6 +519,8 @@ int store_save_start(struct store *s, struct plog *p)
 /* After a killed process, the journal can have the only durable copy of an unopened log's data. */
 static bool is_journal_pinned(const struct store *s)
 {
+	if (!s->goes_on)
+		return false;
 	LIST_FOREACH(node, &s->journaled)
 		if (!LIST_ENTRY(node, struct part, ring_link)->plog)
 			return !s->opening_cnt;
@@ -492,6 +531,16 @@ static int wait_for_disk(struct store *s)
 {
 	s->cuts.has_waiters = true;
 	return -EINPROGRESS;
+}
+
+/* Returns 0 once the checkpoint has the partition's lowered end, and -EBUSY if none can start. */
+static int await_lowered(struct store *s, const struct part *part)
+{
+	if (s->ckpt_sequence >= part->lowered_ckpt)
+		return 0;
+	if (!s->ckpt_busy)
+		ckpt_begin(s);
+	return s->ckpt_busy ? wait_for_disk(s) : -EBUSY;
 }
 
 static int leave_journal(struct store *s, struct part *part)
@@ -528,11 +577,9 @@ static int release_end(struct store *s, struct part *part, int64_t offset, struc
 		part->e.point = *ret;
 		part->lowered_ckpt = s->ckpt_sequence + 1 + s->ckpt_busy;
 	}
-	if (s->ckpt_sequence < part->lowered_ckpt) {
-		if (!s->ckpt_busy)
-			ckpt_begin(s);
-		return s->ckpt_busy ? wait_for_disk(s) : -EBUSY;
-	}
+	err = await_lowered(s, part);
+	if (err)
+		return err;
 	if (spooling_forget(s, p))
 		return -EBUSY;
 	if (!erase_debts(s, part))
@@ -592,6 +639,23 @@ int store_forget_log_soon(struct store *s, struct plog *p)
 	if (err)
 		return err == -EINPROGRESS ? err : store_forget_log(s, p);
 	return forget_end(s, store_part_of(p), &at);
+}
+
+int store_forget_unopened_soon(struct store *s, const uint8_t topic_id[16], uint32_t partition)
+{
+	struct part *part = store_part_find(s, topic_id, partition);
+	int err;
+
+	if (!part || s->failed || is_in_journal(s, part))
+		return store_forget_unopened(s, topic_id, partition);
+	if (part->opening)
+		return wait_for_disk(s);
+	if (has_segments(part)) {
+		forget_unopened_end(part);
+		part->lowered_ckpt = s->ckpt_sequence + 1 + s->ckpt_busy;
+	}
+	err = await_lowered(s, part);
+	return err == -EBUSY ? forget_ends(s, is_same_part, part, false) : err;
 }
 
 int store_adopt_cluster(struct store *s, const uint8_t cluster_id[16])

@@ -119,6 +119,8 @@ MUST_CHECK int store_export(struct store *s, struct plog *p, int64_t offset, siz
  */
 MUST_CHECK int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *data,
 			    size_t len, bool is_internal);
+/* Calls store_settle_log() for the topic's open logs that have unsynced records. Blocking. */
+MUST_CHECK int store_settle_topic(struct store *s, const uint8_t topic_id[16]);
 /* Calls copy_mark_set(), after creating the directory of a log that has none yet. Blocking. */
 MUST_CHECK int store_mark_copy(struct store *s, struct plog *p, struct copy_mark m);
 
@@ -150,11 +152,12 @@ MUST_CHECK int store_cut_damaged(struct store *s, struct plog *p, int32_t epoch,
  * all earlier records. Durability and errors are as for store_cut(). */
 MUST_CHECK int store_restart_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos);
 /*
- * Like store_restart_log() at position 0, but the new start is durable only with the next
+ * Like store_restart_log(), but the new start is durable only with the next
  * checkpoint, so that many logs share one. Until then, a crash can leave the log empty at its old
  * start. An append writes the checkpoint first.
  */
-MUST_CHECK int store_restart_log_soon(struct store *s, struct plog *p, int64_t offset);
+MUST_CHECK int store_restart_log_soon(struct store *s, struct plog *p, int64_t offset,
+				      uint64_t pos);
 bool store_is_start_saved(const struct store *s, struct plog *p);
 /* Blocks until that start is durable. Fails like store_cut(). */
 MUST_CHECK int store_save_start(struct store *s, struct plog *p);
@@ -167,9 +170,12 @@ void store_move_empty_log(struct store *s, struct plog *p, int64_t offset, uint6
 MUST_CHECK int store_forget_log(struct store *s, struct plog *p);
 /* The same in the background. After -EINPROGRESS, call it again like store_prepare_cut(). */
 MUST_CHECK int store_forget_log_soon(struct store *s, struct plog *p);
-/* The same for a log that is not open. It blocks. */
+/* The same two for a log that is not open. A log that is being opened may be open at the next call.
+ */
 MUST_CHECK int store_forget_unopened(struct store *s, const uint8_t topic_id[16],
 				     uint32_t partition);
+MUST_CHECK int store_forget_unopened_soon(struct store *s, const uint8_t topic_id[16],
+					  uint32_t partition);
 
 /* Durably sets the cluster id of a data directory that joins a cluster. Fails with -ENOTEMPTY
  * unless all partitions are empty, or with a disk error. Blocking. */

@@ -71,24 +71,63 @@ int store_submit(struct store *s, struct disk_req *req, void *ctx)
 	return err;
 }
 
-struct disk_req *store_reap(struct store *s)
-{
-	struct disk_req *req = disk_reap(s->disk);
-
-	while (req && req->owner != STORE_OWNER)
-		req = disk_reap(s->disk);
-	s->reqs_under_way -= req != NULL;
-	return req;
-}
-
 struct disk_req *store_reap_wait(struct store *s)
 {
 	struct disk_req *req;
 
 	PRE(s->reqs_under_way);
-	while (!(req = store_reap(s)))
-		disk_wait(s->disk);
+	while (!(req = disk_reap(s->disk)) || req->owner != STORE_OWNER)
+		if (!req)
+			disk_wait(s->disk);
+	s->reqs_under_way--;
 	return req;
+}
+
+void store_await_batch(struct store *s, const void *ctx, unsigned cnt)
+{
+	struct list others;
+
+	PRE(cnt <= s->reqs_under_way);
+	s->reqs_under_way -= cnt;
+	list_init(&others);
+	while (cnt) {
+		struct disk_req *req = disk_reap(s->disk);
+
+		if (!req)
+			disk_wait(s->disk);
+		else if (req->owner == STORE_OWNER && req->ctx == ctx)
+			cnt--;
+		else
+			list_put(&others, &req->link);
+	}
+	LIST_FOREACH_SAFE(node, tmp, &others) {
+		list_remove(node);
+		disk_put_back(s->disk, LIST_ENTRY(node, struct disk_req, link));
+	}
+}
+
+void store_call_each(struct store *s, void (*call)(struct disk *d, void *item), void *items,
+		     size_t item_len, size_t cnt)
+{
+	struct disk_req reqs[STORE_BATCH_MAX];
+	unsigned req_cnt = 0;
+
+	for (size_t i = 0; i < cnt; i++) {
+		struct disk_req *req = &reqs[req_cnt];
+
+		*req = (struct disk_req){ .op = DISK_OP_CALL,
+					  .fd = -1,
+					  .call = call,
+					  .buf = (char *)items + i * item_len };
+		if (cnt < STORE_BATCH_MIN || store_submit(s, req, reqs))
+			call(s->disk, req->buf);
+		else
+			req_cnt++;
+		if (req_cnt == STORE_BATCH_MAX || i + 1 == cnt) {
+			store_await_batch(s, reqs, req_cnt);
+			req_cnt = 0;
+		}
+	}
 }
 
 /* After a failed sync or journal write, the contents of the disk are unknown. */

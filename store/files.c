@@ -62,6 +62,11 @@ static int write_and_sync(struct disk *d, const char *path, const void *data, si
 	return err ? err : close_err;
 }
 
+int files_write_unsynced(struct disk *d, const char *path, const void *data, size_t len)
+{
+	return write_and_sync(d, path, data, len, false);
+}
+
 int files_write(struct disk *d, const char *path, const void *data, size_t len)
 {
 	char tmp[SEGMENT_PATH_MAX], dir[SEGMENT_PATH_MAX];

@@ -63,7 +63,7 @@ int ring_renew(struct store *s)
 		part->sync_block = 0;
 		kept_part(s, part);
 	}
-	s->background = false;
+	s->background = s->is_background_awaited = false;
 	s->ring_seed = s->journal.seed;
 	/* Or nobody would miss it. */
 	err = ckpt_write_now(s);
@@ -327,6 +327,19 @@ void journal_on_disk(struct store *s)
 	ring_step(s);
 }
 
+/* Whether the background may start to sync this partition. If the space is needed soon, thousands
+ * of small partitions must not take turns. */
+static bool may_sync(const struct store *s, const struct part *part)
+{
+	const struct journal *j = &s->journal;
+	const bool is_urgent =
+		s->is_background_awaited || j->next_block - j->start > j->block_cnt / 4 * 3;
+
+	return s->syncs < (is_urgent && part->dirty_bytes <= STORE_SYNC_SMALL_BYTES
+				   ? STORE_SYNCS_SMALL
+				   : STORE_SYNCS_BACKGROUND);
+}
+
 /* Keeps room: from half of it on, what the oldest entries are about is synced in place, then the
  * checkpoint says so, then the start moves. */
 void ring_step(struct store *s)
@@ -347,7 +360,7 @@ void ring_step(struct store *s)
 
 		if (part->ring_first >= s->background_block)
 			break;
-		if (s->syncs >= STORE_SYNCS_BACKGROUND)
+		if (!may_sync(s, part))
 			return;
 		if (!part->syncing && part->plog)
 			sync_begin(s, part);
@@ -355,7 +368,7 @@ void ring_step(struct store *s)
 	}
 	if (held)
 		return;
-	s->background = false;
+	s->background = s->is_background_awaited = false;
 	ckpt_begin(s);
 }
 
@@ -374,6 +387,7 @@ void ring_release(struct store *s, uint64_t block)
 		s->background = true;
 		s->background_block = j->next_block;
 	}
+	s->is_background_awaited = s->background;
 	ring_step(s);
 }
 

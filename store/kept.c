@@ -15,6 +15,7 @@
 
 #include <errno.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct kept_part {
@@ -322,9 +323,22 @@ int kept_unsettle(struct plog *p, const struct checkpoint_entry *in_place, bool 
 
 /* ---- A stop ---- */
 
-static int settle_name(void *ctx, const char *name)
+/* A log that has data in the journal, and that this process has not opened. */
+struct unopened {
+	char dir[TOPIC_DIR_MAX];
+	const struct checkpoint_entry *e;
+	int err;
+};
+
+struct unopened_logs {
+	struct store *s;
+	struct buf all; /* of struct unopened */
+};
+
+static int collect_unopened(void *ctx, const char *name)
 {
-	struct store *s = ctx;
+	struct unopened_logs *found = ctx;
+	struct unopened u = { 0 };
 	struct part *part;
 	uint32_t partition;
 	uint8_t id[16];
@@ -332,21 +346,45 @@ static int settle_name(void *ctx, const char *name)
 
 	if (!store_is_partition_dir(name, &partition))
 		return 0;
-	err = store_get_partition_id(s, name, id);
+	err = store_get_partition_id(found->s, name, id);
 	if (err)
 		return err == -ENOENT || err == -ENOTDIR ? 0 : err;
-	part = store_part_find(s, id, partition);
+	part = store_part_find(found->s, id, partition);
 	if (!part || part->plog || part->ring_first == NO_BLOCK)
 		return 0;
-	return store_settle(s->disk, name, &part->e);
+	snprintf(u.dir, sizeof(u.dir), "%s", name);
+	u.e = &part->e;
+	buf_put(&found->all, &u, sizeof(u));
+	return buf_err(&found->all);
+}
+
+static void settle_unopened(struct disk *d, void *unopened)
+{
+	struct unopened *u = unopened;
+
+	u->err = store_settle(d, u->dir, u->e);
 }
 
 int kept_settle(struct store *s)
 {
-	LIST_FOREACH(node, &s->journaled) {
-		if (LIST_ENTRY(node, struct part, ring_link)->plog)
-			continue;
-		return disk_list(s->disk, ".", settle_name, s);
+	struct unopened_logs found = { .s = s };
+	bool has_unopened = false;
+	struct unopened *v;
+	size_t cnt;
+	int err;
+
+	LIST_FOREACH(node, &s->journaled)
+		has_unopened |= !LIST_ENTRY(node, struct part, ring_link)->plog;
+	err = has_unopened ? disk_list(s->disk, ".", collect_unopened, &found) : 0;
+	v = (struct unopened *)(void *)found.all.data;
+	cnt = err ? 0 : found.all.len / sizeof(*v);
+	store_call_each(s, settle_unopened, v, sizeof(*v), cnt);
+	for (size_t i = 0; i < cnt && !err; i++) {
+		/* Only this thread can close the descriptors of other logs. */
+		if (v[i].err == -EMFILE || v[i].err == -ENFILE)
+			settle_unopened(s->disk, &v[i]);
+		err = v[i].err;
 	}
-	return 0;
+	buf_fini(&found.all);
+	return err;
 }

@@ -35,7 +35,7 @@ store_SRC := allocation.c backlog.c checkpoint.c cleaning.c copy.c delete.c eras
 	plog_copy.c plog_epoch.c plog_repair.c plog_truncate.c recovery.c recovery_debts.c \
 	repair.c repair_schedule.c retention.c saving.c scrubbing.c sequences.c sequences_job.c \
 	sequences_log.c settle.c snapshot.c stall.c store.c sync.c texts.c unopened.c upkeep.c \
-	descriptors.c recovery_dirs.c indexing.c spooling.c
+	descriptors.c recovery_dirs.c recovery_replay.c indexing.c spooling.c
 store_USES := lib/record store/disk store/log store/replica
 store_TESTS := test_read_cache.c test_checkpoint.c test_clean.c test_clean_damage.c \
 	test_cleaning.c test_copy.c test_cut.c test_debt.c test_helpers.c test_index.c \

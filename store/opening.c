@@ -30,6 +30,8 @@ struct opening {
 	bool clean, made, has_floor;
 	bool goes_on; /* resuming after a killed process; see kept.c */
 	bool is_unsettled;
+	bool has_synced; /* although goes_on is set; sync_err is the result */
+	int sync_err;
 	bool must_create;  /* the helper thread has not created the directory */
 	bool deleted;	   /* deleted during recovery; removed when the helper thread finishes */
 	struct debt *owed; /* owned */
@@ -246,6 +248,10 @@ static void opening_recover(struct disk *d, void *arg)
 		p->tail_missing |= !store_owns_tail(p);
 	if (!o->err && o->goes_on) {
 		o->err = kept_unsettle(p, &o->e, &o->is_unsettled);
+		o->has_synced = !o->err && p->config.shows_synced &&
+				p->next_offset > (o->has_floor ? o->floor.next_offset : 0);
+		if (o->has_synced)
+			o->sync_err = store_plog_settle(d, p) ?: disk_sync_dir(d, ".");
 		return;
 	}
 	/* Sync the changes of recovery, so that a later journal replay cannot find the old tail. */
@@ -269,7 +275,7 @@ static void report_recovery(struct store *s, const struct opening *o, const stru
 
 /* Records the end of a newly opened log as durable. Recovery has synced both the data that it found
  * and its own changes. The exception is a process that resumes after a killed one, which syncs the
- * log later. */
+ * log later unless its readers would miss records. */
 static int take_point(struct store *s, struct part *part, const struct opening *o)
 {
 	struct plog *p = part->plog;
@@ -281,9 +287,9 @@ static int take_point(struct store *s, struct part *part, const struct opening *
 		p->synced = o->floor;
 	if (o->is_unsettled)
 		sync_later(s, part, 0);
-	if (o->goes_on)
+	if (o->goes_on && !o->has_synced)
 		return 0;
-	err = plog_point(p, &point);
+	err = o->sync_err ?: plog_point(p, &point);
 	if (err)
 		return err;
 	if (p->seg_cnt)

@@ -15,9 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Files that are held open while entries are put back. */
-#define PUT_BACK_FILES 64U
-
 static int lock_open(struct store *s, int *ret_fd)
 {
 	int err = s->config.refuse_direct
@@ -233,197 +230,6 @@ static int load_checkpoint(struct store *s, const struct buf *marker, struct sto
 	return err;
 }
 
-struct put_back {
-	struct store *s;
-	struct store_open_report *rep;
-	bool second; /* pass */
-	struct {
-		const char *dir; /* in a partition's recover_dir */
-		int64_t base;
-		bool is_data;
-		int fd;
-	} files[PUT_BACK_FILES];
-	unsigned file_cnt, hit;
-	char path[SEGMENT_PATH_MAX]; /* opened last */
-};
-
-static int put_back_sync(struct put_back *pb)
-{
-	int err = 0;
-
-	for (unsigned i = 0; i < pb->file_cnt; i++) {
-		int sync_err = disk_fsync(pb->s->disk, pb->files[i].fd);
-		int close_err = disk_close(pb->s->disk, pb->files[i].fd);
-
-		if (!err)
-			err = sync_err ? sync_err : close_err;
-	}
-	pb->file_cnt = 0;
-	return err;
-}
-
-/* The file that an entry names. */
-static int put_back_fd(struct put_back *pb, const char *dir, const struct journal_entry *e,
-		       int *ret_fd)
-{
-	int err;
-
-	for (unsigned k = 0; k < pb->file_cnt; k++) {
-		unsigned i = (pb->hit + k) % pb->file_cnt;
-
-		if (pb->files[i].dir == dir && pb->files[i].base == e->segment_base &&
-		    pb->files[i].is_data == e->is_data) {
-			pb->hit = i;
-			*ret_fd = pb->files[i].fd;
-			return 0;
-		}
-	}
-	if (pb->file_cnt == PUT_BACK_FILES) {
-		err = put_back_sync(pb);
-		if (err)
-			return err;
-	}
-	snprintf(pb->path, sizeof(pb->path), "%s/%020lld.%s", dir, (long long)e->segment_base,
-		 e->is_data ? "data" : "meta");
-	err = disk_open(pb->s->disk, pb->path, 0, ret_fd);
-	if (err)
-		return err;
-	pb->hit = pb->file_cnt++;
-	pb->files[pb->hit].dir = dir;
-	pb->files[pb->hit].base = e->segment_base;
-	pb->files[pb->hit].is_data = e->is_data;
-	pb->files[pb->hit].fd = *ret_fd;
-	return 0;
-}
-
-/* Handles a replay that failed with err on a full disk: btrfs needs space even to overwrite a small
- * file. That is harmless if the device, and not just the page cache, has the bytes already. */
-static int check_on_device(struct disk *d, int fd, const struct journal_entry *e, int err)
-{
-	uint8_t *stored = malloc(e->len + 1);
-	int r = stored ? disk_fsync(d, fd) : -ENOMEM;
-
-	if (!r)
-		r = disk_drop(d, fd);
-	if (!r)
-		r = disk_read_full(d, fd, stored, e->len, e->pos);
-	r = r || memcmp(stored, e->bytes, e->len) != 0 ? err : 0;
-	free(stored);
-	return r;
-}
-
-static int put_back_in(struct put_back *pb, const char *dir, const struct journal_entry *e)
-{
-	int fd, err = put_back_fd(pb, dir, e, &fd);
-
-	if (err)
-		return store_is_missing(err) ? -ENOENT : err;
-	err = disk_write(pb->s->disk, fd, e->bytes, e->len, e->pos);
-	return disk_is_full(err) ? check_on_device(pb->s->disk, fd, e, err) : err;
-}
-
-static int put_back_bytes(struct put_back *pb, struct part *part, const struct journal_entry *e)
-{
-	bool is_found = false;
-
-	/* The partition was deleted since. */
-	if (!part->recover_dir)
-		return 0;
-	for (const char *dir = part->recover_dir; *dir; dir += strlen(dir) + 1) {
-		int err = put_back_in(pb, dir, e);
-
-		if (err && err != -ENOENT)
-			return err;
-		is_found |= !err;
-	}
-	if (is_found) {
-		pb->rep->put_back_entries++;
-		pb->rep->put_back_bytes += e->len;
-	} else if (e->segment_base >= part->e.start_offset) {
-		pb->rep->damaged++;
-		LOG_AT(LOG_ERROR, part->recover_dir, 0,
-		       "the journal refers to segment %lld, which is missing",
-		       (long long)e->segment_base);
-	}
-	return 0;
-}
-
-/* First pass: points, and from where on each partition has segments (in raise_offset). Second:
- * bytes.
- */
-static int put_back_entry(void *ctx, const struct journal_entry *e)
-{
-	struct put_back *pb = ctx;
-	struct part *part;
-	int err = store_part_get(pb->s, e->topic_id, e->partition, &part);
-
-	if (err)
-		return err;
-	part->is_replayed |= e->kind == JOURNAL_BYTES;
-	if (pb->second) {
-		if (e->kind != JOURNAL_BYTES || e->segment_base < part->raise_offset)
-			return 0;
-		return put_back_bytes(pb, part, e);
-	}
-	if (e->kind == JOURNAL_FORGET)
-		part->raise_offset = MAX(part->raise_offset, e->segment_base);
-	else if (e->kind == JOURNAL_POINT)
-		part->target = e->point;
-	return 0;
-}
-
-/* The points of the ring become floors; the marks of the passes go. */
-static void take_points(struct store *s)
-{
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-		bool has = part->e.flags & CHECKPOINT_HAS_POINT;
-
-		if (part->target.next_offset > 0 &&
-		    (!has || part->target.next_offset > part->e.point.next_offset)) {
-			part->e.point = part->target;
-			part->e.flags |= CHECKPOINT_HAS_POINT;
-		}
-		part->target = (struct plog_point){ 0 };
-		part->raise_offset = 0;
-		free(part->recover_dir);
-		part->recover_dir = NULL;
-	}
-}
-
-static int put_back_all(struct store *s, const uint8_t *ring, const struct journal_head *h,
-			struct store_open_report *rep)
-{
-	struct put_back *pb = calloc(1, sizeof(*pb));
-	struct journal_scan scan;
-	int err, sync_err;
-
-	if (!pb)
-		return -ENOMEM;
-	pb->s = s;
-	pb->rep = rep;
-	err = journal_scan(ring, h, put_back_entry, pb, &scan);
-	if (!err && scan.entries)
-		err = store_find_recover_dirs(s);
-	pb->second = true;
-	if (!err)
-		err = journal_scan(ring, h, put_back_entry, pb, &scan);
-	sync_err = put_back_sync(pb);
-	if (!err)
-		err = sync_err;
-	if (!err && scan.damaged)
-		store_damage(s, rep, "journal",
-			     "corrupt at position %llu; the later entries were replayed",
-			     (unsigned long long)scan.damage_pos);
-	if (err)
-		snprintf(rep->sentence, sizeof(rep->sentence), "cannot replay the journal%s%s: %s",
-			 *pb->path ? "; the last entry was for " : "", pb->path,
-			 log_errno_name(err));
-	free(pb);
-	take_points(s);
-	return err;
-}
-
 static int read_ring(struct store *s, const struct journal_head *h, struct store_open_report *rep)
 {
 	size_t len = (size_t)h->block_cnt * JOURNAL_BLOCK;
@@ -434,7 +240,7 @@ static int read_ring(struct store *s, const struct journal_head *h, struct store
 		return -ENOMEM;
 	err = disk_read_full(s->disk, s->lock_fd, ring, len, JOURNAL_HEAD_LEN);
 	if (!err)
-		err = put_back_all(s, ring, h, rep);
+		err = store_replay(s, ring, h, rep);
 	else
 		snprintf(rep->sentence, sizeof(rep->sentence), "the journal cannot be read: %s",
 			 log_errno_name(err));

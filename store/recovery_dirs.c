@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#define READER_CNT 8U
+#define READER_CNT STORE_BATCH_MIN
 /* Fewer directories are read by the calling thread. */
 #define PARALLEL_MIN 64U
 #define NUMBER_SLOTS 4096U
@@ -24,9 +24,8 @@ struct candidates {
 	struct buf all;		      /* of struct candidate */
 };
 
-/* A helper thread owns the range while the request is in flight. */
+/* The candidates of one helper thread. */
 struct reader {
-	struct disk_req req;
 	struct candidate *begin, *end;
 };
 
@@ -56,24 +55,13 @@ static void read_ids(struct disk *d, void *reader)
 
 static void read_all_ids(struct store *s, struct candidate *v, size_t cnt)
 {
+	const size_t reader_cnt = cnt < PARALLEL_MIN ? 1 : READER_CNT;
 	struct reader readers[READER_CNT];
 
-	PRE(!s->reqs_under_way);
-	for (size_t i = 0; i < READER_CNT; i++) {
-		struct reader *r = &readers[i];
-
-		*r = (struct reader){ { .op = DISK_OP_CALL, .fd = -1, .call = read_ids, .buf = r },
-				      v + cnt * i / READER_CNT,
-				      v + cnt * (i + 1) / READER_CNT };
-		if (cnt < PARALLEL_MIN || store_submit(s, &r->req, r))
-			read_ids(s->disk, r);
-	}
-	while (s->reqs_under_way) {
-		struct disk_req *req = store_reap_wait(s);
-
-		if (req->res < 0)
-			read_ids(s->disk, req->ctx);
-	}
+	for (size_t i = 0; i < reader_cnt; i++)
+		readers[i] =
+			(struct reader){ v + cnt * i / reader_cnt, v + cnt * (i + 1) / reader_cnt };
+	store_call_each(s, read_ids, readers, sizeof(*readers), reader_cnt);
 }
 
 /* An operator's copy of a directory has the same ID. The topics' names are not known yet, so the

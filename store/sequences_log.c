@@ -53,8 +53,11 @@ static int read_snapshot(struct store *s, const struct plog *p, struct sequences
 	return r;
 }
 
+/* The snapshot of a log that has never had a record counts only once a checkpoint has the log's new
+ * start. Such snapshots are therefore synced together, just before that checkpoint. */
 static int write_snapshot(struct store *s, struct plog *p, const struct sequences *t)
 {
+	const bool is_new = !p->next_offset && t->offset;
 	char path[SEGMENT_PATH_MAX];
 	struct buf b;
 	int r;
@@ -64,10 +67,75 @@ static int write_snapshot(struct store *s, struct plog *p, const struct sequence
 	sequences_encode(t, p->topic_id, &b);
 	r = buf_err(&b);
 	if (!r)
-		r = files_write(s->disk, path, b.data, b.len);
+		r = (is_new ? files_write_unsynced : files_write)(s->disk, path, b.data, b.len);
 	if (!r)
 		store_part_of(p)->sequences_offset = t->offset;
+	if (!r && is_new)
+		store_part_of(p)->has_unsynced_sequences = s->sequences.has_unsynced = true;
 	buf_fini(&b);
+	return r;
+}
+
+struct unsynced_snapshot {
+	struct part *part;
+	int fd, err;
+};
+
+static void sync_snapshot(struct disk *d, void *snapshot)
+{
+	struct unsynced_snapshot *u = snapshot;
+
+	u->err = disk_fsync(d, u->fd) ?: disk_sync_dir(d, u->part->plog->dir);
+}
+
+static int sync_snapshots(struct store *s, struct unsynced_snapshot *v, unsigned cnt)
+{
+	store_call_each(s, sync_snapshot, v, sizeof(*v), cnt);
+	for (unsigned i = 0; i < cnt; i++) {
+		const int close_err = disk_close(s->disk, v[i].fd);
+
+		if (v[i].err || close_err)
+			store_fail(s, v[i].err ?: close_err, "fsync", v[i].part->plog->dir);
+		v[i].part->has_unsynced_sequences = false;
+	}
+	return s->failed ? -EIO : 0;
+}
+
+int sequences_settle(struct store *s)
+{
+	struct unsynced_snapshot v[STORE_BATCH_MAX];
+	char path[SEGMENT_PATH_MAX];
+	unsigned cnt = 0;
+	int r = 0;
+
+	if (!s->sequences.has_unsynced)
+		return 0;
+	LIST_FOREACH(node, &s->parts) {
+		struct part *part = LIST_ENTRY(node, struct part, all);
+
+		if (r || !part->has_unsynced_sequences)
+			continue;
+		sequences_path(part->plog, path);
+		r = disk_open(s->disk, path, DISK_RDONLY, &v[cnt].fd);
+		if (r == -EMFILE || r == -ENFILE) {
+			r = sync_snapshots(s, v, cnt)
+				    ?: disk_open(s->disk, path, DISK_RDONLY, &v[0].fd);
+			cnt = 0;
+		}
+		v[cnt].part = part;
+		cnt += !r;
+		/* A truncation has deleted it. */
+		if (r == -ENOENT) {
+			part->has_unsynced_sequences = false;
+			r = 0;
+		}
+		if (cnt == STORE_BATCH_MAX) {
+			r = sync_snapshots(s, v, cnt);
+			cnt = 0;
+		}
+	}
+	r = sync_snapshots(s, v, cnt) ?: r;
+	s->sequences.has_unsynced = r;
 	return r;
 }
 

@@ -8,6 +8,8 @@
 #define CHECK_MS 200
 /* A healthy disk can take this long, whatever the configured limit is. */
 #define STALL_MIN_MS 1000
+/* Only this many of the oldest syncs age, because later ones may still wait for a thread. */
+#define AGING_CNT 4U
 
 /* A call, such as the recovery of a log, takes as long as its input requires. */
 static bool is_sync(const struct disk_req *req)
@@ -21,9 +23,13 @@ static bool is_sync(const struct disk_req *req)
 static int64_t longest_wait_ms(const struct store *s)
 {
 	int64_t since_ms = s->mono_ms;
+	unsigned older_cnt = 0;
 
+	for (const struct disk_req *req = s->disk->in_flight; req; req = req->flight_next)
+		older_cnt += is_sync(req);
+	/* The newest request comes first. A write of the journal never waits for long. */
 	for (struct disk_req *req = s->disk->in_flight; req; req = req->flight_next) {
-		if (!is_sync(req))
+		if (!is_sync(req) || (--older_cnt >= AGING_CNT && req->op != DISK_OP_WRITE))
 			continue;
 		if (!req->seen_ms)
 			req->seen_ms = s->mono_ms;

@@ -461,7 +461,7 @@ int store_close(struct store *s)
 	if (!err && unsynced >= STORE_SYNC_ALL_PARTS)
 		disk_sync_all(s->disk);
 	if (!err)
-		err = sync_segments(s);
+		err = sync_segments(s, NULL, NULL);
 	LIST_FOREACH(node, &s->parts) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
 

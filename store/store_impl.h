@@ -48,10 +48,18 @@
 #define STORE_SPACE_SLACK (16U * KIB)
 /* Least reserve, and by how much more must be free before writing goes on: 1/8 of the reserve. */
 #define STORE_RESERVE_MIN (64U * MIB)
-/* Logs that helper threads recover at one time: one is left for who waits for a sync. */
-#define STORE_OPENINGS_MAX 3U
-/* Partitions that the background syncs at one time: leaves a pool thread for who waits. */
+/* Logs that helper threads recover at one time. Each waits for several syncs. */
+#define STORE_OPENINGS_MAX 16U
+/* Partitions that the background syncs at one time, unless the journal's space is needed. */
 #define STORE_SYNCS_BACKGROUND 2U
+/*
+ * A small sync in place mostly waits for the drive's flush, which concurrent syncs share, so many
+ * run at once. Large ones would only compete with the journal for bandwidth: one runs per core, but
+ * at least STORE_SYNCS_LARGE. All others wait in store.sync_queue, where they block no thread.
+ */
+#define STORE_SYNC_SMALL_BYTES (256U * KIB)
+#define STORE_SYNCS_SMALL 40U
+#define STORE_SYNCS_LARGE 4U
 /* Stretches of one fsync: two files each of three segments; more go in place. */
 #define STORE_STRETCH_MAX 6U
 /* Bytes of the ring that are zeroed by one request. */
@@ -66,8 +74,10 @@
 #define STORE_CLEANED_BYTES (4U * MIB)
 /* Partitions from which on a stop has the file system write out all of them at once. */
 #define STORE_SYNC_ALL_PARTS 16U
-/* Segments that a stop syncs at one time. */
-#define STORE_STOP_SYNCS 16U
+/* The requests of one batch, for which the calling thread waits. Fewer items than the minimum are
+ * not worth the helper threads. */
+#define STORE_BATCH_MAX 64U
+#define STORE_BATCH_MIN 8U
 /* Write-outs under way at one time. */
 #define STORE_WRITE_OUTS 8U
 /* A checkpoint is due this long after something was synced that it does not tell. */
@@ -139,6 +149,7 @@ struct part {
 	bool has_unsynced_cut; /* the running sync makes a truncation durable */
 
 	bool syncing, sync_again;
+	bool is_sync_large;	/* which entry of store.sync_req_cnt has its request */
 	bool closes_after_sync; /* because descriptors are scarce */
 	struct list sync_link;	/* in store->sync_queue while it waits for a free request, in
 				 * ->sync_late while there is no room for a description */
@@ -173,8 +184,9 @@ struct part {
 	int64_t raise_offset;	/* while putting back: base of the first segment that stays */
 	uint64_t raise_pos;
 
-	int64_t sequences_offset;   /* the sequence snapshot is known to be complete up to here */
-	struct list sequences_link; /* in store->sequences.queue */
+	bool has_unsynced_sequences; /* until sequences_settle() */
+	int64_t sequences_offset;    /* the sequence snapshot is known to be complete up to here */
+	struct list sequences_link;  /* in store->sequences.queue */
 
 	bool cleaning;		/* it is store->clean.part; while raise, the start stays */
 	int64_t clean_base;	/* segments below are to be cleaned */
@@ -287,10 +299,12 @@ struct store {
 	struct list want, points, writing, journaled, raising, dirty, owing, gone, opening;
 	unsigned opening_cnt;
 	struct list sync_queue, sync_late;
-	int64_t sync_late_ms; /* not before */
-	struct list unsynced; /* by age */
-	unsigned syncs;	      /* parts that are syncing */
+	int64_t sync_late_ms;	  /* not before */
+	struct list unsynced;	  /* by age */
+	unsigned syncs;		  /* parts that are syncing */
+	unsigned sync_req_cnt[2]; /* their small and their large requests in flight */
 	bool background;
+	bool is_background_awaited; /* by a truncation or a deletion */
 	uint64_t background_block;
 
 	struct {
@@ -327,6 +341,7 @@ struct store {
 		struct sequences_job *job; /* owned; NULL: idle */
 		struct disk_req req;
 		bool is_unsubmitted; /* the disk's queue was full */
+		bool has_unsynced;   /* some part has has_unsynced_sequences */
 	} sequences;
 
 	struct {
@@ -492,11 +507,14 @@ void store_damage(struct store *s, struct store_open_report *rep, const char *fi
 		  ...) PRINTF_LIKE(4, 5);
 void store_fail(struct store *s, int err, const char *what, const char *name);
 MUST_CHECK int store_submit(struct store *s, struct disk_req *req, void *ctx);
-/* For a stop: the next of the store's requests that is finished, or NULL. Those of others are
- * dropped: who has asked is not there any more. */
-struct disk_req *store_reap(struct store *s);
-/* The same, and waits for it. One is under way. */
+/* For a stop: waits for the next of the store's requests, of which one is in flight. Those of other
+ * owners are dropped. */
 struct disk_req *store_reap_wait(struct store *s);
+/* Waits for the cnt requests that were submitted with this ctx. Nothing else advances meanwhile. */
+void store_await_batch(struct store *s, const void *ctx, unsigned cnt);
+/* Calls the function for each item of an array, in parallel if there are many. Blocking. */
+void store_call_each(struct store *s, void (*call)(struct disk *d, void *item), void *items,
+		     size_t item_len, size_t cnt);
 
 /* What an open says where there is no file: what stands there instead is not the store's. */
 static inline bool store_is_missing(int err)
@@ -508,6 +526,8 @@ static inline bool store_is_missing(int err)
 /* store_read_file(), store_write_file() and store_stand_by() for helper threads. */
 MUST_CHECK int files_read(struct disk *d, const char *path, struct buf *b);
 MUST_CHECK int files_write(struct disk *d, const char *path, const void *data, size_t len);
+/* Neither atomic nor durable. */
+MUST_CHECK int files_write_unsynced(struct disk *d, const char *path, const void *data, size_t len);
 MUST_CHECK int files_stand_by(struct disk *d, const char *path, const void *data, size_t len);
 void store_hex(const uint8_t id[16], char ret[33]);
 MUST_CHECK int store_read_meta(struct store *s, bool *ret_found, struct store_open_report *rep);
@@ -573,6 +593,10 @@ MUST_CHECK int kept_unsettle(struct plog *p, const struct checkpoint_entry *in_p
 /* Syncs what logs have in the ring alone that this process has not opened. Blocking. */
 MUST_CHECK int kept_settle(struct store *s);
 
+/* recovery_replay.c: replays the journal's blocks into the segments, and syncs them. Blocking. */
+MUST_CHECK int store_replay(struct store *s, const uint8_t *ring, const struct journal_head *h,
+			    struct store_open_report *rep);
+
 /* recovery_dirs.c: sets recover_dir of the parts with is_replayed. Blocking. */
 MUST_CHECK int store_find_recover_dirs(struct store *s);
 
@@ -617,9 +641,10 @@ int store_delete_dir(struct store *s, const char *dir, const uint8_t topic_id[16
 void sync_begin(struct store *s, struct part *part);
 void sync_on_disk(struct store *s, struct part *part);
 void sync_pump(struct store *s);
-/* At a stop: has all segments synced that are not stable, many at a time. Blocking; no request is
- * under way. What it cannot begin is left to the caller. -EIO and the like: a sync failed. */
-MUST_CHECK int sync_segments(struct store *s);
+typedef bool store_part_fn(void *ctx, const struct part *part);
+/* Syncs the unsynced segments of the chosen open logs, or of all if is_chosen is NULL, many at a
+ * time. The caller syncs the data directory, and any segment that is still unsynced. Blocking. */
+MUST_CHECK int sync_segments(struct store *s, store_part_fn *is_chosen, void *ctx);
 /* Tries again what found no room for a description. */
 void sync_late(struct store *s);
 void fsync_answer(struct store *s, struct part *part);
@@ -719,6 +744,8 @@ MUST_CHECK int sequences_take_file(const struct plog *p, int read_err, const str
  * batch metadata, and -EAGAIN as disk.h describes. */
 MUST_CHECK int sequences_replay(struct store *s, struct plog *p, int64_t end, int64_t bytes_max,
 				struct sequences *t);
+/* Syncs the snapshots of new replicas, before a checkpoint makes their starts durable. Blocking. */
+MUST_CHECK int sequences_settle(struct store *s);
 /* Deletes the snapshot if it covers offsets past end, because other records will get those offsets.
  * Blocking. */
 MUST_CHECK int sequences_cut(struct disk *d, const struct plog *p, int64_t end);
@@ -769,8 +796,6 @@ MUST_CHECK int space_check(struct store *s);
 MUST_CHECK int space_check_copy(struct store *s);
 
 /* ---- copy.c ---- */
-
-typedef bool store_part_fn(void *ctx, const struct part *part);
 
 /* Like store_forget_log(), for logs that are not open. Blocking. */
 MUST_CHECK int store_forget_parts(struct store *s, store_part_fn *is_chosen, void *ctx);

@@ -108,6 +108,16 @@ static void sync_done(struct store *s, struct part *part)
 	sequences_job_on_synced(s, part);
 }
 
+/* The broker's own logs are few, and must not wait for thousands of partitions. */
+static bool has_turn(const struct store *s, const struct part *part)
+{
+	const unsigned large_max = MAX(s->disk->bulk_threads + 1, STORE_SYNCS_LARGE);
+
+	return !part->plog->config.is_users ||
+	       s->sync_req_cnt[part->is_sync_large] <
+		       (part->is_sync_large ? large_max : STORE_SYNCS_SMALL);
+}
+
 /* Submits the next request of the walk. False: not now; the disk has no room for it, or there is no
  * descriptor, and nothing has failed. */
 static bool sync_walk(struct store *s, struct part *part)
@@ -119,6 +129,8 @@ static bool sync_walk(struct store *s, struct part *part)
 		sync_done(s, part);
 		return true;
 	}
+	if (!has_turn(s, part))
+		return false;
 	data = segment_fd(seg, SEGMENT_DATA);
 	meta = data < 0 ? data : segment_fd(seg, SEGMENT_META);
 	if (describes_later(meta))
@@ -145,6 +157,7 @@ static bool sync_walk(struct store *s, struct part *part)
 	}
 	segment_ref(seg);
 	part->sync_seg = seg;
+	s->sync_req_cnt[part->is_sync_large]++;
 	return true;
 }
 
@@ -186,6 +199,7 @@ void sync_begin(struct store *s, struct part *part)
 	}
 	part->syncing = true;
 	backlog_submit(s, part, &part->sync_bytes);
+	part->is_sync_large = part->sync_bytes + part->out_bytes > STORE_SYNC_SMALL_BYTES;
 	list_remove(&part->unsynced_link);
 	part->sync_base = -1;
 	part->sync_block = s->ring == RING_ON ? s->journal.next_block : 0;
@@ -214,6 +228,7 @@ void sync_on_disk(struct store *s, struct part *part)
 	struct segment *seg = part->sync_seg;
 
 	part->sync_seg = NULL;
+	s->sync_req_cnt[part->is_sync_large]--;
 	if (part->req.res < 0 && !part->deleted) {
 		store_fail(s, (int)part->req.res, "fsync", part->plog->dir);
 		segment_unref(seg);
@@ -230,99 +245,75 @@ void sync_on_disk(struct store *s, struct part *part)
 		list_put(&s->sync_queue, &part->sync_link);
 }
 
-/* A stop's syncs. */
-struct stop_sync {
-	struct disk_req req;
-	struct segment *seg; /* referred to while the request is under way; NULL: idle */
-	uint64_t seq;
+/* Segments that are synced in parallel while the calling thread waits. */
+struct sync_batch {
+	struct {
+		struct disk_req req;
+		struct segment *seg; /* referred to while the request is in flight */
+		uint64_t seq;
+	} v[STORE_BATCH_MAX];
+	unsigned cnt;
 };
 
-/* Takes back at least one of those that are under way. */
-static int stop_reap(struct store *s, struct stop_sync *syncs, unsigned *under_way)
+static int batch_finish(struct store *s, struct sync_batch *b)
 {
-	struct disk_req *req;
 	int err = 0;
 
-	PRE(*under_way);
-	for (req = store_reap_wait(s); req; req = store_reap(s)) {
-		struct stop_sync *sync = req->ctx;
-
-		PRE(sync >= syncs && sync < syncs + STORE_STOP_SYNCS && sync->seg);
-		--*under_way;
-		if (req->res < 0) {
-			err = (int)req->res;
+	store_await_batch(s, b, b->cnt);
+	for (unsigned i = 0; i < b->cnt; i++) {
+		if (b->v[i].req.res < 0) {
+			err = (int)b->v[i].req.res;
 		} else {
-			segment_set_synced(sync->seg, sync->seq);
-			segment_set_head_synced(sync->seg);
+			segment_set_synced(b->v[i].seg, b->v[i].seq);
+			segment_set_head_synced(b->v[i].seg);
 		}
-		segment_unref(sync->seg);
-		sync->seg = NULL;
+		segment_unref(b->v[i].seg);
 	}
+	b->cnt = 0;
 	return err;
 }
 
-/* False: it cannot be begun now. */
-static bool stop_submit(struct store *s, struct stop_sync *sync, struct segment *seg)
+static int batch_add(struct store *s, struct sync_batch *b, struct plog *p)
 {
-	int data = segment_fd(seg, SEGMENT_DATA);
-	int meta = data < 0 ? data : segment_fd(seg, SEGMENT_META);
+	int err = 0;
 
-	if (meta < 0)
-		return false;
-	sync->seq = seg->write_seq;
-	sync->req = (struct disk_req){ .op = DISK_OP_SYNC_SEGMENT, .fd = data, .fd2 = meta };
-	if (!seg->head_synced)
-		sync->req.dir = seg->plog->dir;
-	if (store_submit(s, &sync->req, sync))
-		return false;
-	segment_ref(seg);
-	sync->seg = seg;
-	return true;
-}
-
-static int stop_sync_plog(struct store *s, struct plog *p, struct stop_sync *syncs,
-			  unsigned *under_way)
-{
-	for (uint32_t i = p->seg_cnt; i-- > 0;) {
+	for (uint32_t i = p->seg_cnt; !err && i-- > 0;) {
+		struct disk_req *req = &b->v[b->cnt].req;
 		struct segment *seg = p->segs[i];
-		unsigned free_slot = 0;
+		int data, meta;
 
 		if (seg->write_seq == seg->synced_seq && seg->head_synced)
 			continue;
-		if (*under_way == STORE_STOP_SYNCS) {
-			int err = stop_reap(s, syncs, under_way);
-
-			if (err)
-				return err;
-		}
-		while (syncs[free_slot].seg)
-			free_slot++;
-		if (!stop_submit(s, &syncs[free_slot], seg))
+		data = segment_fd(seg, SEGMENT_DATA);
+		meta = data < 0 ? data : segment_fd(seg, SEGMENT_META);
+		*req = (struct disk_req){ .op = DISK_OP_SYNC_SEGMENT,
+					  .fd = data,
+					  .fd2 = meta,
+					  .dir = seg->head_synced ? NULL : p->dir };
+		if (meta < 0 || store_submit(s, req, b))
 			return 0;
-		++*under_way;
+		segment_ref(seg);
+		b->v[b->cnt].seg = seg;
+		b->v[b->cnt].seq = seg->write_seq;
+		if (++b->cnt == STORE_BATCH_MAX)
+			err = batch_finish(s, b);
 	}
-	return 0;
+	return err;
 }
 
-int sync_segments(struct store *s)
+int sync_segments(struct store *s, store_part_fn *is_chosen, void *ctx)
 {
-	struct stop_sync syncs[STORE_STOP_SYNCS] = { 0 };
-	unsigned under_way = 0;
+	struct sync_batch b = { 0 };
 	int err = 0;
 
-	PRE(!s->reqs_under_way);
 	LIST_FOREACH(node, &s->parts) {
 		struct part *part = LIST_ENTRY(node, struct part, all);
 
-		if (!err && part->plog)
-			err = stop_sync_plog(s, part->plog, syncs, &under_way);
+		s->disk->round++; /* the requests keep their descriptors open */
+		if (!err && part->plog && (!is_chosen || is_chosen(ctx, part)))
+			err = batch_add(s, &b, part->plog);
 	}
-	while (under_way) {
-		int err2 = stop_reap(s, syncs, &under_way);
-
-		err = err ? err : err2;
-	}
-	return err;
+	return err ?: batch_finish(s, &b);
 }
 
 /* The slot as it is to be now. */
@@ -332,7 +323,10 @@ static int ckpt_encode(struct store *s, struct buf *b)
 				     .incarnation = s->incarnation,
 				     .marker_epoch = s->marker_epoch,
 				     .ring_seed = s->ring_seed };
+	int err = sequences_settle(s);
 
+	if (err)
+		return err;
 	memcpy(h.boot_id, s->boot_id, 16);
 	checkpoint_begin(b, &h);
 	LIST_FOREACH(node, &s->parts) {

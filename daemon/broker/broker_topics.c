@@ -219,6 +219,7 @@ void broker_topic_refresh(struct broker *b, struct be_topic *t, const struct met
 	set_keys(t, &c);
 	t->log_config->partition_cnt = t->part_cnt;
 	t->log_config->is_users = !t->internal;
+	t->log_config->shows_synced = topic_syncs_each(t);
 	t->log_config->is_in_cluster = b->host.cluster;
 	t->log_config->sets_has_batches = t->log_config->may_spool = true;
 	t->log_config->awaits_upload = topic_config_uploads(&c);

@@ -1,4 +1,5 @@
 #include "lib/io/pool.h"
+#include "lib/base/limits.h"
 #include "lib/io/thread.h"
 
 #include <errno.h>
@@ -11,8 +12,9 @@
 /* One loop cannot keep more threads of one kind busy. */
 #define SIZED_THREADS_MAX 16U
 /* These threads often wait for the device, so even one core needs several. */
-#define DISK_THREADS_MIN 4U
 #define URGENT_THREADS_MIN 3U
+/* POOL_DISK has many threads, and their stacks count against RLIMIT_DATA. */
+#define DISK_STACK_LEN (512U * KIB)
 
 struct pool {
 	pthread_mutex_t lock; /* guards todo, done, stop and idle */
@@ -27,6 +29,7 @@ struct pool {
 	pthread_t threads[IO_POOL_THREADS_MAX];
 	int event_fd; /* borrowed */
 	enum priority priority;
+	size_t stack_len; /* 0: the default */
 	pool_work_fn *work;
 	void *ctx;
 };
@@ -116,7 +119,7 @@ static int pool_start_thread(struct pool *p)
 {
 	int err;
 
-	err = thread_start(&p->threads[p->started], pool_thread, p);
+	err = thread_start_sized(&p->threads[p->started], p->stack_len, pool_thread, p);
 	if (!err)
 		p->started++;
 	return err;
@@ -182,7 +185,7 @@ int pools_init(struct pools *p, unsigned disk_threads, unsigned cores, int event
 		unsigned threads;
 		enum priority priority;
 	} kinds[POOL_KIND_CNT] = {
-		[POOL_DISK] = { disk_threads ?: MAX(sized, DISK_THREADS_MIN), PRIORITY_NORMAL },
+		[POOL_DISK] = { disk_threads ?: IO_POOL_THREADS_MAX, PRIORITY_NORMAL },
 		[POOL_URGENT] = { MAX(sized, URGENT_THREADS_MIN), PRIORITY_NORMAL },
 		[POOL_URGENT_BULK] = { pools_bulk_threads(cores), PRIORITY_BATCH },
 		[POOL_BULK] = { pools_bulk_threads(cores), PRIORITY_BACKGROUND },
@@ -192,6 +195,8 @@ int pools_init(struct pools *p, unsigned disk_threads, unsigned cores, int event
 	*p = (struct pools){ 0 };
 	for (unsigned i = 0; i < POOL_KIND_CNT && !r; i++)
 		r = pool_new(kinds[i].threads, kinds[i].priority, event_fd, work, ctx, &p->v[i]);
+	if (!r)
+		p->v[POOL_DISK]->stack_len = DISK_STACK_LEN;
 	return r;
 }
 

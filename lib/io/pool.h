@@ -38,8 +38,9 @@ struct pools {
 
 /* The size of each bulk pool, which leaves one core to the owner if there are several. */
 unsigned pools_bulk_threads(unsigned cores);
-/* The number of cores sizes the pools, and also POOL_DISK if disk_threads is 0. event_fd is raised
- * at each completion; ctx is borrowed until pools_fini(). */
+/* The number of cores sizes the pools. POOL_DISK only waits for the device, so it has the maximum
+ * if disk_threads is 0. event_fd is raised at each completion; ctx is borrowed until pools_fini().
+ */
 MUST_CHECK int pools_init(struct pools *p, unsigned disk_threads, unsigned cores, int event_fd,
 			  pool_work_fn *work, void *ctx);
 /* Waits for the requests and the threads. It may be repeated, and may follow a failed init. */

@@ -377,7 +377,7 @@
 	X(disk_reserve_bytes, "disk.reserve.bytes", AS_NUM(BYTES, 0, INT64_MAX, 64 * MIB), \
 	  .help = "Appends fail with ENOSPC while fewer bytes than this are free") \
 	X(io_threads, "io.threads", AS_NUM(COUNT, 0, 64, 0), \
-	  .help = "Threads for blocking disk calls (0: one per core, from 4 to 16)") \
+	  .help = "Threads for blocking disk calls (0: up to 64)") \
 	X(io_send_threads, "io.send.threads", AS_NUM(COUNT, 0, 16, 0), \
 	  .page = "../operations/scaling.md#io-threads", \
 	  .help = "Threads for large sends; unless it is 0, one more thread does the large" \

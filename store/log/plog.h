@@ -78,6 +78,7 @@ struct plog_config {
 	bool sets_has_batches;	/* in new headers; see struct segment_head */
 	bool may_spool;		/* false for the metadata log */
 	bool key_index;		/* key.index */
+	bool shows_synced;	/* readers see only synced records, so recovery syncs them all */
 	uint32_t partition_cnt; /* of the topic, for plog.has_misplaced_key; 0: unknown */
 };
 

@@ -226,8 +226,8 @@ static void test_new_starts_share_a_checkpoint(void **state)
 	struct store_stats before, after;
 
 	store_stats(f->s, &before);
-	assert_int_equal(store_restart_log_soon(f->s, p, 1000), 0);
-	assert_int_equal(store_restart_log_soon(f->s, other, 2000), 0);
+	assert_int_equal(store_restart_log_soon(f->s, p, 1000, 0), 0);
+	assert_int_equal(store_restart_log_soon(f->s, other, 2000, 0), 0);
 	assert_false(store_is_start_saved(f->s, other));
 	fill(f, p, 1, 1);
 	assert_true(store_is_start_saved(f->s, other));

@@ -534,7 +534,7 @@ static int64_t mirror_until_stopped(struct fixture *f, struct plog *p)
 {
 	int64_t durable = 0;
 
-	if (store_restart_log_soon(f->s, p, FAR))
+	if (store_restart_log_soon(f->s, p, FAR, 0))
 		return 0;
 	for (unsigned i = 0; i < 6; i++) {
 		unsigned synced = f->synced;
