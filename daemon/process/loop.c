@@ -157,7 +157,8 @@ static int open_store(struct server *s, const struct broker_options *o,
 	struct io_disk_config io = { .refuse_io_uring = o->config.io_refuse & REFUSE_IO_URING,
 				     .refuse_direct = o->config.io_refuse & REFUSE_O_DIRECT,
 				     .threads = (unsigned)o->config.io_threads,
-				     .cores = cgroup_usable_cores() };
+				     .cores = cgroup_usable_cores(),
+				     .progress = o->relay ? &o->relay->m->round_cnt : NULL };
 	struct store_config config = {
 		.journal_bytes = (uint64_t)o->config.journal_bytes,
 		.refuse_direct = io.refuse_direct,

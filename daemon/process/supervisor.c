@@ -71,7 +71,7 @@ struct supervisor {
 	bool is_forwarded; /* that signal has been forwarded to the child */
 	int64_t since_ms;  /* when the mount last lost its broker */
 	bool is_stored;	   /* the service manager already holds the mount */
-	/* During a shutdown: the child's count of rounds, and when it last changed. */
+	/* The child's count of rounds and finished waits for the disk, and when it last changed. */
 	uint32_t round_cnt;
 	int64_t progress_ms;
 };
@@ -260,23 +260,27 @@ static void forward_signal(struct supervisor *s)
 		LOG_AT(LOG_WARN, "broker", -errno, "cannot forward a signal");
 }
 
+static void note_progress(struct supervisor *s)
+{
+	uint32_t round_cnt = s->relay->m->round_cnt;
+
+	if (round_cnt != s->round_cnt)
+		s->progress_ms = now_ms();
+	s->round_cnt = round_cnt;
+}
+
 /* A hung broker never reads the shutdown signal. A slow one, such as one that completes a backup,
  * keeps running rounds. The startup has its own limit. */
 static void kill_silent(struct supervisor *s, bool is_starting)
 {
-	uint32_t round_cnt = s->relay->m->round_cnt;
-
-	if (!s->progress_ms || is_starting || round_cnt != s->round_cnt)
-		s->progress_ms = now_ms();
-	s->round_cnt = round_cnt;
 	gateway_processes_kill(&s->gateways, now_ms() - SILENCE_MS);
-	if (now_ms() - s->progress_ms < SILENCE_MS)
+	if (is_starting || now_ms() - s->progress_ms < SILENCE_MS)
 		return;
 	LOG_AT(LOG_ERROR, "broker", 0,
 	       "process %d has made no progress for %d s of the shutdown; killing it", s->child,
 	       SILENCE_MS / 1000);
 	if (!kill(s->child, SIGKILL))
-		s->progress_ms = 0;
+		s->progress_ms = now_ms();
 }
 
 static void take_signals(struct supervisor *s)
@@ -292,8 +296,10 @@ static void take_signals(struct supervisor *s)
 			s->is_restarting = true;
 			continue;
 		}
-		if (!s->is_stopping)
+		if (!s->is_stopping) {
 			notify_forget("STOPPING=1");
+			s->progress_ms = now_ms();
+		}
 		s->is_stopping = true;
 		s->stop_signal = info;
 		s->is_forwarded = false;
@@ -361,6 +367,7 @@ static int tend_gateways(struct supervisor *s)
 		return timeout_ms;
 	notify_forget("STOPPING=1");
 	s->is_stopping = true;
+	s->progress_ms = now_ms();
 	s->stop_signal =
 		(struct signalfd_siginfo){ .ssi_signo = SIGTERM, .ssi_pid = (uint32_t)getpid() };
 	return 0;
@@ -383,9 +390,11 @@ static void reap_orphans(const struct supervisor *s)
 /* Waits until the child exits, and returns its wait status. */
 static int wait_for_exit(struct supervisor *s)
 {
-	int64_t until = s->since_ms + s->options->config.request_timeout_ms;
+	const int64_t limit_ms = s->options->config.request_timeout_ms;
 	int status;
 
+	s->round_cnt = s->relay->m->round_cnt;
+	s->progress_ms = s->since_ms;
 	for (;;) {
 		struct pollfd pfd[] = { { .fd = s->signal_fd, .events = POLLIN },
 					{ .fd = s->socket, .events = POLLIN } };
@@ -398,6 +407,7 @@ static int wait_for_exit(struct supervisor *s)
 			announce_ready(s);
 			timeout_ms = tend_gateways(s);
 		}
+		note_progress(s);
 		if (s->is_stopping)
 			kill_silent(s, starts);
 		if (s->is_stopping && timeout_ms < 0)
@@ -405,9 +415,9 @@ static int wait_for_exit(struct supervisor *s)
 		if (s->flush_ms && !s->is_forwarded)
 			timeout_ms = POLL_MS;
 		reap_orphans(s);
-		/* Kill the child for a service restart, or if its startup blocks clients too
-		 * long. */
-		if ((s->is_restarting || (starts && now_ms() > until)) && kill(s->child, SIGKILL))
+		/* Kill the child for a service restart, or if its startup makes no progress. */
+		if ((s->is_restarting || (starts && now_ms() - s->progress_ms > limit_ms)) &&
+		    kill(s->child, SIGKILL))
 			LOG_AT(LOG_WARN, "broker", -errno, "cannot be stopped");
 		if (poll(pfd, ARRAY_CNT(pfd), timeout_ms) < 0 && errno != EINTR)
 			return EXIT_FAILURE << 8;

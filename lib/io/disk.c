@@ -57,6 +57,7 @@ struct io_disk {
 	struct pools pools;
 	struct reclaimer reclaimer;
 	struct page_watches watches;
+	_Atomic uint32_t *progress; /* NULL on a helper thread */
 };
 
 static struct io_disk *io_disk_of(struct disk *d)
@@ -230,9 +231,18 @@ static int io_fdatasync(int fd)
 	return err;
 }
 
+static void show_progress(struct disk *d)
+{
+	if (io_disk_of(d)->progress)
+		++*io_disk_of(d)->progress;
+}
+
 static int io_fsync(struct disk *d, int fd)
 {
-	return io_fdatasync(fd);
+	int err = io_fdatasync(fd);
+
+	show_progress(d);
+	return err;
 }
 
 static void io_stat_fill(const struct stat *st, struct disk_stat *ret)
@@ -330,7 +340,10 @@ static int io_sync_path(struct io_disk *io, const char *path)
 
 static int io_sync_dir(struct disk *d, const char *path)
 {
-	return io_sync_path(io_disk_of(d), path);
+	int err = io_sync_path(io_disk_of(d), path);
+
+	show_progress(d);
+	return err;
 }
 
 static int io_list(struct disk *d, const char *path, disk_name_fn *fn, void *ctx)
@@ -460,6 +473,8 @@ static void io_wait(struct disk *d)
 	/* The bound is for what was told before it was looked for. */
 	if (!io_disk_has_finished(d) && poll(&pfd, 1, 10) > 0)
 		io_disk_ack(d);
+	if (io_disk_has_finished(d))
+		show_progress(d);
 }
 
 static int64_t io_do_read(const struct disk_req *req)
@@ -708,6 +723,7 @@ int io_disk_open(const char *data_dir, const struct io_disk_config *config, stru
 	io->d.spool_len = SPOOL_LEN;
 	io->fd_max = io_fd_max();
 	io->refuse_direct = config->refuse_direct;
+	io->progress = config->progress;
 	io->event_fd = -1;
 	io->dir_fd = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (io->dir_fd < 0) {

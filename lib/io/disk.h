@@ -18,8 +18,10 @@
 struct io_disk_config {
 	bool refuse_io_uring; /* as if the kernel had none */
 	bool refuse_direct;   /* as if the file system refused O_DIRECT */
-	unsigned threads;     /* of the pool, 1 to IO_POOL_THREADS_MAX; 0: by the cores */
+	unsigned threads;     /* of the pool, 1 to IO_POOL_THREADS_MAX; 0: the most */
 	unsigned cores;	      /* that the process may use; 0 counts as 1 */
+	/* Rises whenever the owner stops waiting for the device. Borrowed, or NULL. */
+	_Atomic uint32_t *progress;
 };
 
 /*
