@@ -70,6 +70,47 @@ static int hold(struct parts *all)
 	return -EAGAIN;
 }
 
+/* Whether every broker that is needed to elect a leader and to confirm its end is running. */
+static bool is_election_pending(const struct be_partition *p)
+{
+	const struct parts *all = p->topic->all;
+	struct replica_set scratch;
+	const struct replica_set *s = part_set(p, &scratch);
+	unsigned running_cnt = 0;
+
+	if (all->has_no_quorum && all->events.check_placement(all->events.ctx, p) != -EAGAIN)
+		return false;
+	/* The replicas are not known yet. */
+	if (all->is_rejoining)
+		return true;
+	for (unsigned i = 0; i < s->cnt; i++) {
+		const bool is_running = all->events.is_reachable(all->events.ctx, s->v[i].node);
+
+		if (s->v[i].in_sync && !is_running)
+			return false;
+		running_cnt += is_running;
+	}
+	return running_cnt >= s->min_insync;
+}
+
+/* No leader confirms the end now. Unless a broker is missing, reads wait for request.timeout.ms. */
+static int await_election(struct be_partition *p)
+{
+	struct parts *all = p->topic->all;
+
+	if (!is_election_pending(p)) {
+		if (p->replica->election_due)
+			p->replica->election_due = 0;
+		return -EHOSTUNREACH;
+	}
+	if (part_wake(p))
+		return -EHOSTUNREACH;
+	if (!p->replica->election_due)
+		p->replica->election_due =
+			all->tended_cnt + 1 + (unsigned)(all->timeout_ms / PARTS_TEND_MS);
+	return all->tended_cnt < p->replica->election_due ? hold(all) : -EHOSTUNREACH;
+}
+
 int part_check_end(struct be_partition *p)
 {
 	struct parts *all = p->topic->all;
@@ -79,22 +120,26 @@ int part_check_end(struct be_partition *p)
 	if (!pr)
 		return 0;
 	if (all->is_rejoining || part_is_offline(p))
-		return -EHOSTUNREACH;
+		return await_election(p);
 	r = all->has_no_quorum ? all->events.check_placement(all->events.ctx, p) : 0;
 	if (r)
 		return r == -EAGAIN ? hold(all) : r;
 	if (p->far)
-		return part_far_is_unconfirmed(p) && !part_source_can_ask(p) ? -EHOSTUNREACH : 0;
+		return part_far_is_unconfirmed(p) && !part_source_can_ask(p) ? await_election(p)
+									     : 0;
 	if (!p->log || is_end_confirmed(pr))
 		return 0;
+	part_replica_on_reader(pr);
+	if (pr->is_given_up)
+		return -EHOSTUNREACH;
+	if (part_state(p) != PART_ONLINE || !replica_set_can_commit(&pr->r.set)) {
+		pr->is_end_awaited = false;
+		return await_election(p);
+	}
 	if (!pr->is_end_awaited)
 		pr->awaited_since = all->tended_cnt;
 	pr->is_end_awaited = true;
-	part_replica_on_reader(pr);
-	if (pr->is_given_up || part_state(p) != PART_ONLINE ||
-	    !replica_set_can_commit(&pr->r.set) || has_timed_out(all, pr->awaited_since))
-		return -EHOSTUNREACH;
-	return hold(all);
+	return has_timed_out(all, pr->awaited_since) ? -EHOSTUNREACH : hold(all);
 }
 
 int part_require_end(struct be_partition *p, struct be_why *why)
@@ -122,6 +167,11 @@ void part_sure_look(struct part_replica *pr, bool has_risen)
 
 	if (pr->is_end_awaited && (pr->part->far || is_end_confirmed(pr))) {
 		pr->is_end_awaited = false;
+		parts_recheck_ends(all);
+	}
+	if (pr->election_due && part_state(pr->part) == PART_ONLINE &&
+	    replica_set_can_commit(&pr->r.set)) {
+		pr->election_due = 0;
 		parts_recheck_ends(all);
 	}
 	if (has_risen)

@@ -131,8 +131,9 @@ struct part_replica {
 	unsigned unsure_since; /* parts.tended_cnt when it was last current or made progress */
 	bool is_end_awaited;   /* by part_check_end(), since awaited_since */
 	unsigned awaited_since;
-	bool is_given_up;     /* the read barrier has timed out */
-	struct list lookings; /* for part_remote_serve.c: pending remote reads */
+	unsigned election_due; /* parts.tended_cnt at which reads stop waiting for one; 0: none */
+	bool is_given_up;      /* the read barrier has timed out */
+	struct list lookings;  /* for part_remote_serve.c: pending remote reads */
 	struct replica_repair repair;
 	/* part_source.c: the end of the newest committed write that this mount acknowledged, and
 	 * the leader epoch at that time. */

@@ -329,6 +329,9 @@ static int check_placement(void *ctx, const struct be_partition *p)
 
 	if (cluster_is_isolated(c->host))
 		return cluster_is_cut_off(c->host, p) ? -EHOSTUNREACH : 0;
+	/* The majority may have started just now, however long this broker has waited. */
+	if (c->host->parts->is_rejoining)
+		return -EAGAIN;
 	return c->mono_ms - c->controller_ms < c->o->config.request_timeout_ms ? -EAGAIN
 									       : -EHOSTUNREACH;
 }

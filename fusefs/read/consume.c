@@ -218,7 +218,7 @@ static int open_reader(struct handle *h, struct be_why *why)
 		snprintf(why->text, sizeof(why->text),
 			 "the offset is past the last known end, and the partition's state is %s",
 			 part_state_name(part_state(h->part)));
-		return -EHOSTUNREACH;
+		return part_check_end(h->part) ?: -EHOSTUNREACH;
 	}
 	return h->view.is_plain || h->view.is_range || position_needs_end(&h->view.from)
 		       ? consume_check_end(h, why)
