@@ -73,7 +73,7 @@ $(B)/tests/mount/traced: private LDFLAGS += -Wl,--wrap=io_disk_open,--wrap=store
 $(B)/tests/mount/newer: private LDFLAGS += -Wl,--wrap=wire_newest,--wrap=wire_since
 $(B)/tests/mount/gated: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	store_open round_turn round_tick fsync fdatasync sync_file_range fallocate64 mkdirat \
-	part_append pread64)
+	part_append pread64 disk_submit disk_wait disk_boot_id)
 $(B)/tests/mount/aborting: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	group_offset_put part_append segment_write)
 $(addprefix $(B)/tests/mount/,traced newer gated aborting): $(B)/%: $(B)/daemon/process/main.o \

@@ -4,12 +4,17 @@
  *
  * It logs each sync, uncached read and large preallocation within a round, and each round over a
  * budget.
+ *
+ * With $SYNC_MS, every sync takes that long. The broker then also logs each step of its main thread
+ * that such a drive delays: a sync, or a wait for the requests that it has submitted since the last
+ * wait. That includes the startup and the shutdown. With $REBOOTED, the boot ID is another one.
  */
 #include "daemon/process/round.h"
 
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define POLL_US 1000
@@ -27,6 +32,8 @@
 static _Thread_local bool is_in_round;
 static _Thread_local uint64_t bytes, internal_records, directories;
 
+static bool is_waiting; /* nothing was submitted and no round began since the last wait */
+
 static void count(uint64_t *sum, uint64_t more, uint64_t max, const char *what)
 {
 	*sum += more;
@@ -38,11 +45,13 @@ static void count(uint64_t *sum, uint64_t more, uint64_t max, const char *what)
 static void begin_round(void)
 {
 	is_in_round = true;
+	is_waiting = false;
 	bytes = internal_records = directories = 0;
 }
 
-static void pass_gate(int fd)
+static void pass_gate(int fd, bool is_sync)
 {
+	const char *sync_ms = is_sync ? getenv("SYNC_MS") : NULL;
 	char name[PATH_MAX + 8], path[PATH_MAX] = "";
 
 	snprintf(name, sizeof(name), "/proc/self/fd/%d", fd);
@@ -50,6 +59,10 @@ static void pass_gate(int fd)
 		return;
 	if (is_in_round)
 		fprintf(stderr, "INFO test: the loop syncs %s\n", path);
+	if (sync_ms && gettid() == getpid())
+		fprintf(stderr, "INFO test: in series: %s\n", path);
+	if (sync_ms)
+		usleep((unsigned)strtoul(sync_ms, NULL, 10) * 1000);
 	snprintf(name, sizeof(name), "%s/gate", dirname(path));
 	while (!access(name, F_OK))
 		usleep(POLL_US);
@@ -57,20 +70,43 @@ static void pass_gate(int fd)
 
 WRAP(int, fsync, int fd)
 {
-	pass_gate(fd);
+	pass_gate(fd, true);
 	return __real_fsync(fd);
 }
 
 WRAP(int, fdatasync, int fd)
 {
-	pass_gate(fd);
+	pass_gate(fd, true);
 	return __real_fdatasync(fd);
 }
 
 WRAP(int, sync_file_range, int fd, off_t pos, off_t len, unsigned flags)
 {
-	pass_gate(fd);
+	pass_gate(fd, false);
 	return __real_sync_file_range(fd, pos, len, flags);
+}
+
+WRAP(int, disk_submit, struct disk *d, struct disk_req *req)
+{
+	is_waiting = false;
+	return __real_disk_submit(d, req);
+}
+
+WRAP(void, disk_wait, struct disk *d)
+{
+	if (!is_waiting && getenv("SYNC_MS"))
+		fprintf(stderr, "INFO test: in series: a wait\n");
+	is_waiting = true;
+	__real_disk_wait(d);
+}
+
+WRAP(int, disk_boot_id, struct disk *d, uint8_t *ret)
+{
+	int err = __real_disk_boot_id(d, ret);
+
+	if (!err && getenv("REBOOTED"))
+		ret[0] ^= 1;
+	return err;
 }
 
 WRAP(ssize_t, pread64, int fd, void *buf, size_t len, off_t pos)
