@@ -249,15 +249,39 @@ static void end_sync_later(struct program *p)
 	simdisk_let_go(p->c->fleet.v[p->number].sim);
 }
 
-/* The next sync of the broker `slow` takes half a second. */
+/* The next sync of a majority takes half a second. That includes the broker `slow`. */
 static void use_default(struct program *p, unsigned slow)
 {
 	configure(p, "sync=\n");
-	simdisk_hold_syncs(p->c->fleet.v[slow].sim, 1);
-	simcluster_program(p->c, end_sync_later, slow);
+	program_sleep(p, SETTLE_US);
+	for (unsigned i = slow; i <= slow + p->c->cnt / 2; i++) {
+		simdisk_hold_syncs(p->c->fleet.v[i % p->c->cnt].sim, 1);
+		simcluster_program(p->c, end_sync_later, i % p->c->cnt);
+	}
 }
 
-/* With each disk as the slow one, and on each mount. */
+/* The offset up to which a majority has synced. */
+static int64_t quorum_end(struct program *p)
+{
+	for (int64_t end = 1;; end++) {
+		unsigned cnt = 0;
+
+		for (unsigned i = 0; i < p->c->cnt; i++)
+			cnt += rules_log(p, TOPIC, i)->synced.next_offset >= end;
+		if (cnt <= p->c->cnt / 2)
+			return end - 1;
+	}
+}
+
+/* A replica outside the quorum gets the records from the others. */
+static void must_recover(struct program *p, int64_t end)
+{
+	lose_power(p);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		UNTIL(p, rules_log(p, TOPIC, i)->next_offset >= end);
+}
+
+/* With each disk as the fast one, and on each mount. */
 static void close_waits_but_write_does_not(struct program *p)
 {
 	int64_t end = 1;
@@ -267,12 +291,12 @@ static void close_waits_but_write_does_not(struct program *p)
 		use_default(p, n % p->c->cnt);
 		open_file(p, &p->c->fleet.v[n / p->c->cnt], TOPIC "/all");
 		write_line(p);
-		MUST(p, synced_end(p) == end && shown_end(p) == end);
+		MUST(p, quorum_end(p) == end && shown_end(p) == end);
 		end++;
 		MUST(p, !program_close(p));
-		MUST(p, synced_end(p) == end);
+		MUST(p, quorum_end(p) == end);
 	}
-	must_survive(p, end);
+	must_recover(p, end);
 }
 
 static void a_read_includes_the_unsynced_write(struct program *p)
@@ -284,12 +308,12 @@ static void a_read_includes_the_unsynced_write(struct program *p)
 		program_close(p);
 		open_file(p, &p->c->fleet.v[n % p->c->cnt], TOPIC "/0");
 		write_line(p);
-		MUST(p, synced_end(p) == end);
+		MUST(p, quorum_end(p) == end);
 		end++;
 		/* The written file stays open, because closing it would wait. */
 		MUST(p, !program_open_at(p, &p->c->fleet.v[n / p->c->cnt], NODE_TOPICS, TOPIC "/0",
 					 O_RDONLY));
-		MUST(p, program_size(p) == end * LINE_LEN && synced_end(p) == end);
+		MUST(p, program_size(p) == end * LINE_LEN && quorum_end(p) == end);
 	}
 }
 
@@ -299,8 +323,8 @@ static void a_write_with_an_acknowledgment_waits(struct program *p)
 	program_close(p);
 	MUST(p, !program_open_at(p, other(p), NODE_TOPICS, TOPIC "/0", O_RDWR));
 	write_line(p);
-	MUST(p, synced_end(p) == 2);
-	must_survive(p, 2);
+	MUST(p, quorum_end(p) == 2);
+	must_recover(p, 2);
 }
 
 static void close_does_not_wait_with_acks_1(struct program *p)
@@ -308,8 +332,8 @@ static void close_does_not_wait_with_acks_1(struct program *p)
 	configure(p, "acks=1\n");
 	use_default(p, leader(p));
 	write_line(p);
-	MUST(p, !program_close(p) && synced_end(p) == 1);
-	UNTIL(p, synced_end(p) == 2);
+	MUST(p, !program_close(p) && quorum_end(p) == 1);
+	UNTIL(p, quorum_end(p) == 2);
 }
 
 /* No request takes this long on a steady disk. */

@@ -58,15 +58,15 @@ static void restart(struct program *p, bool loses_power)
 	rules_restart(p, 0, loses_power);
 }
 
-/* Whether the topic has records, and every broker has synced them. */
+/* Whether the topic has records, and a majority of the brokers has synced them. */
 static bool is_synced(struct program *p, const char *topic)
 {
 	int64_t end = rules_log(p, topic, script_leader(p->c, topic, 0))->next_offset;
+	unsigned cnt = 0;
 
 	for (unsigned i = 0; i < p->c->cnt; i++)
-		if (rules_log(p, topic, i)->synced.next_offset < end)
-			return false;
-	return end > 0;
+		cnt += rules_log(p, topic, i)->synced.next_offset >= end;
+	return end > 0 && cnt > p->c->cnt / 2;
 }
 
 static void each_response_follows_a_sync(struct program *p)
@@ -80,16 +80,19 @@ static void each_response_follows_a_sync(struct program *p)
 	MUST(p, is_synced(p, TRANSACT_TOPIC));
 }
 
-/* In a cluster, the disk that hangs is a follower's. */
+/* In a cluster, the disks that hang are the followers'. */
 static void no_record_precedes_the_decision(struct program *p)
 {
 	struct simdisk *disk = p->c->fleet.v[(client.broker->idx + 1) % p->c->cnt].sim;
+	struct simdisk *other = p->c->fleet.v[(client.broker->idx + 2) % p->c->cnt].sim;
 
 	stage(0, 0);
 	simdisk_hang(disk);
+	simdisk_hang(other);
 	MUST(p, transact_finish(&client, true) == -ETIMEDOUT);
 	MUST(p, rules_log(p, TRANSACT_TOPIC, client.broker->idx)->next_offset == 0);
 	simdisk_let_go(disk);
+	simdisk_let_go(other);
 	program_sleep(p, SETTLE_US);
 	MUST(p, record_cnt(p) == 1);
 }
