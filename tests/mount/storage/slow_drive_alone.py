@@ -16,11 +16,11 @@ def write(value):
 def crash_with_unsynced_records():
     control(MNT, f"create u num.partitions={WIDTH}")
     assert_values(MNT, "u", [])
-    with opened(topic("u/all.json"), os.O_WRONLY | os.O_APPEND) as fd:
-        # The first sync of each partition waits for its directory.
-        with replaced(LOG), stopped_disk(DATA):
-            os.write(fd, lines("unsynced"))
-            os.kill(broker.pid, signal.SIGKILL)
+    # The first sync of each partition waits for its directory.
+    with (opened(topic("u/all.json"), os.O_WRONLY | os.O_APPEND) as fd, replaced(LOG),
+          stopped_disk(DATA)):
+        os.write(fd, lines("unsynced"))
+        os.kill(broker.pid, signal.SIGKILL)
     assert_values(MNT, "u", ["unsynced"])
 
 
