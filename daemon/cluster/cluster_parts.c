@@ -278,10 +278,8 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 static void send_propose(void *ctx, struct be_partition *p, const struct replica_proposal *what)
 {
 	static const uint8_t changes[] = {
-		[REPLICA_JOIN] = METADATA_INSYNC_JOIN,
-		[REPLICA_DROP] = METADATA_INSYNC_DROP,
-		[REPLICA_FLUSHED] = METADATA_INSYNC_FLUSHED,
-		[REPLICA_TRIM] = METADATA_INSYNC_TRIM,
+		[REPLICA_JOIN] = METADATA_INSYNC_JOIN,	     [REPLICA_DROP] = METADATA_INSYNC_DROP,
+		[REPLICA_FLUSHED] = METADATA_INSYNC_FLUSHED, [REPLICA_TRIM] = METADATA_INSYNC_TRIM,
 		[REPLICA_QUORUM] = METADATA_INSYNC_QUORUM,
 	};
 	struct cluster *c = cluster_of(ctx);

@@ -229,7 +229,7 @@ struct metadata_insync {
 		METADATA_INSYNC_DROP,
 		METADATA_INSYNC_FLUSHED, /* reports METADATA_FLUSH_COMPLETE */
 		METADATA_INSYNC_TRIM,	 /* records a deletion; it has no version and no node */
-		METADATA_INSYNC_QUORUM,	 /* the lowest byte of `node` is the ISR, the next its slack */
+		METADATA_INSYNC_QUORUM,	 /* `node` has a byte each for the ISR and its slack */
 	} what;
 	int64_t offset; /* of a trim */
 };

@@ -1,9 +1,9 @@
 /*
  * Model test of the replicas of one partition in virtual time. Fetches, responses and proposals are
  * lost, delayed, duplicated and reordered. Brokers are killed, lose power and their unsynced data,
- * pause, run out of disk space, lose their disk or wait for it, or keep leading while isolated. Leaders and replicas also change at
- * random. A model controller maintains the metadata by the rules of docs/internals/replication.md,
- * and each broker learns of changes with a delay.
+ * pause, run out of disk space, lose their disk or wait for it, or keep leading while isolated.
+ * Leaders and replicas also change at random. A model controller maintains the metadata by the
+ * rules of docs/internals/replication.md, and each broker learns of changes with a delay.
  *
  * These invariants must hold at all times:
  * - Records below a high watermark are the same on all replicas, and never change.

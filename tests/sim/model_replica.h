@@ -58,7 +58,7 @@ struct node {
 	int64_t asked_ms;  /* time of the last fetch; INT64_MIN if one is due */
 	int64_t sync_ms;   /* when the sync up to sync_end completes; -1 if none */
 	int64_t sync_end;
-	int64_t stall_ms; /* no sync completes until then */
+	int64_t stall_ms;    /* no sync completes until then */
 	unsigned known;	     /* index of the newest replica set that it knows */
 	bool is_touched;     /* an event has arrived */
 	bool is_kept[NODES]; /* fetches that wait for new data */

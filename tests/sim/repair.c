@@ -633,10 +633,11 @@ static void stall(struct program *p, bool is_controller)
 	MUST(p, !program_write(p, text, strlen(text)) && !program_close(p));
 	EVENTUALLY(p, leader(c) == a);
 	simdisk_hang(c->fleet.v[a].sim);
-	/* One fsync survives the failover, on the stalled broker's own mount too. */
+	/* The followers commit until the failover. The stalled broker's own mount works too. */
 	append_line(p, b, "stalled\n");
+	MUST(p, leader(c) == a);
+	EVENTUALLY(p, leader(c) != a && is_unfit(p, b, a, "stalled"));
 	append_line(p, a, "still stalled\n");
-	MUST(p, leader(c) != a && is_unfit(p, b, a, "stalled"));
 	MUST(p, shows(p, a, NODE_ROOT, "errors", "the disk is stalled"));
 	MUST(p, shows(p, a, NODE_ROOT, "metrics", "topicfs_disk_stalled 1"));
 	EVENTUALLY(p, script_coordinator(c) != a);

@@ -155,6 +155,9 @@ static void a_kafka_commit_is_lowered(struct program *p)
 	epoch = metadata_find_topic(script_metadata(p->c), "in")->partitions[0].epoch;
 	replace_input(p);
 	MUST(p, !simsocket_commit(p, program_mount(p), "g", "in", offset, epoch));
+	/* The last mount that was used may be the one that lost power. */
+	open_file(p, "g/config", O_RDONLY);
+	program_close(p);
 	MUST(p, has_committed(p, "0\n"));
 }
 

@@ -609,7 +609,7 @@ static void test_a_newer_snapshot_is_refused_as_such(void **state)
 
 	buf_init(&b);
 	metadata_encode(md, &b);
-	le32_store(b.data + 4, 18);
+	le32_store(b.data + 4, 19);
 	assert_int_equal(metadata_decode(b.data, b.len, &ret), -EPROTONOSUPPORT);
 	buf_fini(&b);
 	metadata_free(md);
