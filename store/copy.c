@@ -658,6 +658,11 @@ int store_forget_unopened_soon(struct store *s, const uint8_t topic_id[16], uint
 	return err == -EBUSY ? forget_ends(s, is_same_part, part, false) : err;
 }
 
+void store_raise_version(struct store *s)
+{
+	(void)!store_require_version(s, STORE_FORMAT_VERSION);
+}
+
 int store_adopt_cluster(struct store *s, const uint8_t cluster_id[16])
 {
 	uint8_t old[16];

@@ -177,6 +177,9 @@ MUST_CHECK int store_forget_unopened(struct store *s, const uint8_t topic_id[16]
 MUST_CHECK int store_forget_unopened_soon(struct store *s, const uint8_t topic_id[16],
 					  uint32_t partition);
 
+/* Raises the directory to the newest version, so that no later append blocks for that. Blocking.
+ * After a failure, the first append that needs the version tries again. */
+void store_raise_version(struct store *s);
 /* Durably sets the cluster id of a data directory that joins a cluster. Fails with -ENOTEMPTY
  * unless all partitions are empty, or with a disk error. Blocking. */
 MUST_CHECK int store_adopt_cluster(struct store *s, const uint8_t cluster_id[16]);

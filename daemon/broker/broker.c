@@ -22,6 +22,7 @@
 #include "lib/base/log.h"
 #include "replication/part_expiry.h"
 #include "replication/part_keys.h"
+#include "store/copy.h"
 #include "store/log/key_index.h"
 
 #include <errno.h>
@@ -170,6 +171,8 @@ static bool on_joined(struct broker *b)
 		b->is_old_copy = false;
 		return false;
 	}
+	/* Every release that can join this cluster reads that version. */
+	store_raise_version(b->host.store);
 	if (!quorum_registration(b->host.meta))
 		cluster_begin_anew(b->host.cluster);
 	if (quorum_on_registered(b->host.meta, b->host.incarnation))

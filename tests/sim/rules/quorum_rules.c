@@ -171,6 +171,14 @@ static void a_snapshot_keeps_the_slack(struct program *p)
 	metadata_free(copy);
 }
 
+/* Raising the version would block the loop for two syncs. */
+static void no_append_raises_the_directory_version(struct program *p)
+{
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		MUST(p, store_format_version(p->c->fleet.v[i].m.fs->host->store) ==
+				STORE_FORMAT_VERSION);
+}
+
 static const struct script all[] = {
 	RULE(a_slow_follower_delays_nothing, 3),
 	RULE(a_slow_leader_delays_nothing, 3),
@@ -180,6 +188,7 @@ static const struct script all[] = {
 	RULE(a_removed_replica_stays_until_the_others_have_synced, 3),
 	RULE(settings_take_the_slack_away, 3),
 	RULE(a_snapshot_keeps_the_slack, 3),
+	RULE(no_append_raises_the_directory_version, 3),
 };
 
 int main(int argc, char **argv)
