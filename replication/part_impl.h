@@ -95,8 +95,7 @@ void part_once_forget(struct be_partition *p);
 static inline void part_note_visible(struct be_partition *p)
 {
 	p->was_truncated = true;
-	if (store_format_version(p->topic->all->store) >= DIRECTORY_BARE)
-		p->log->visible_end = MAX(p->log->visible_end, part_view(p)->end);
+	p->log->visible_end = MAX(p->log->visible_end, part_view(p)->end);
 }
 
 /* The sender that stands for an idempotent producer in the topic's current life. */

@@ -151,13 +151,30 @@ static int remove_last(struct plog *p, bool in_order)
 	return 0;
 }
 
+/* Only bare batches are sent from the file. A batch that cannot be read may be one. */
+static bool cuts_bare_batch(struct plog *p, const struct plog_point *at)
+{
+	struct segment *seg = plog_active(p);
+	struct batch_head h;
+	struct meta_scan s;
+	int r;
+
+	if (!plog_cache(p))
+		return true;
+	meta_scan_init(&s, seg, &p->cache->meta, at->meta_len, seg->meta_len);
+	s.strict = true;
+	while ((r = meta_scan_next(&s, &h)) > 0 && !format_is_bare(&h))
+		continue;
+	return r;
+}
+
 /* A truncation zeroes pages that sendfile() may have left in a socket, so the log continues in a
  * copy of the file. A failure to copy must not stop every later process too. */
 static int leave_sent_file(struct plog *p, const struct plog_point *at)
 {
 	struct segment *seg = plog_active(p);
 	const int old_fd = seg->data_fd;
-	int r = at->next_offset < MAX(p->sent_end, p->visible_end)
+	int r = at->next_offset < MAX(p->sent_end, p->visible_end) && cuts_bare_batch(p, at)
 			? segment_unpack(seg, at->data_len)
 			: 0;
 
