@@ -46,4 +46,5 @@ store_TESTS := test_read_cache.c test_checkpoint.c test_clean.c test_clean_damag
 	test_keys.c test_spool.c
 store_CHECKS := restart_killed sweep_store sweep_copy sweep_clean sweep_full \
 	cluster_full_vote commit_rules damage_matrix kafka_stored refusal_deleted sweep_import \
-	sweep_topics test_metalog test_verify survivor_rules test_scrub test_unopened repair_rules
+	sweep_topics test_metalog test_verify survivor_rules test_scrub test_unopened repair_rules \
+	trim_rules

@@ -94,6 +94,8 @@ void segment_set_packed(struct segment *seg, uint64_t packed_len)
 	seg->packed_len = packed_len;
 	/* If the unlink fails, the next startup uses .data, which has the same content. */
 	r = disk_unlink(seg->plog->disk, path);
+	if (r == -EISDIR)
+		r = disk_set_aside(seg->plog->disk, path);
 	ERGO(r, r != -EBADF);
 }
 
