@@ -75,7 +75,7 @@ daemon/cluster_USES := daemon/config/version.h raft/metadata/versions lib/protoc
 	daemon/coordinators/groups daemon/coordinators/producers daemon/coordinators/transactions \
 	daemon/access lib/record
 daemon/cluster_CHECKS := cluster_relay cluster known cluster_prepare_stop streaming \
-	transaction_rules mount_restricted replica_rules address_rules
+	transaction_rules mount_restricted replica_rules address_rules key_erasure_rules
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka

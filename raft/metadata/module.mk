@@ -18,7 +18,7 @@ raft/metadata_TESTS := test_balance.c test_group_config.c test_metadata.c test_m
 	test_metadata_replica.c test_metadata_rescue.c test_metadata_roles.c \
 	test_metadata_subject.c test_metadata_tier.c test_metadata_trash.c test_placement.c \
 	test_setting.c test_topic_config.c test_metadata_erasure.c
-raft/metadata_CHECKS := topic_config cluster_relay known survivor_rules tiered
+raft/metadata_CHECKS := topic_config cluster_relay known survivor_rules tiered quorum_rules
 
 # Its links and mirrors.
 FOLDERS += raft/metadata/links
