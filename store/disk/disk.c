@@ -424,6 +424,7 @@ void disk_abandon(struct disk *d)
 {
 	while (d->in_flight)
 		release(d, d->in_flight);
+	d->back = NULL;
 }
 
 struct disk_req *disk_reap(struct disk *d)
