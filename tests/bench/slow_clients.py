@@ -52,6 +52,10 @@ def post() -> Iterator[None]:
 
 
 def close() -> Iterator[None]:
+    # This burst starts the brokers' spools. In memory, allocating one blocks a broker for a while.
+    with open(f"{MOUNT}/topics/t/0", "ab", buffering=0) as file:
+        for _ in range(10000):
+            file.write(b"\n")
     for partition in PARTITIONS:
         write(f"topics/t/{partition}", RECORD)
         yield
