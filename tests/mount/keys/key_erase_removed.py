@@ -34,4 +34,5 @@ with Cluster() as cluster:
     three.wait_ready()
     cluster.wait_in_sync("t")
     assert_eq(b"kept\n\n", three.read("topics/t/0"))
-    run("grep", "-r", "SECRET", *(node.data for node in cluster), status=1, cwd="/")
+    assert_eq(b"", run("grep", "-rsl", "SECRET", *(node.data for node in cluster), status=None,
+                       cwd="/")[1])

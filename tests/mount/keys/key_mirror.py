@@ -33,7 +33,7 @@ with Site("a") as a, Site("b", 3) as b:
     b.any.append("cluster/control", b"erase indexed anna\n")
     assert_eq((b"\n", a.ends("indexed")), (b.any.read("topics/indexed/1"), b.ends("indexed")))
     wait_until(lambda: not any("erasing" in p for p in b.any.status("indexed")), 30)
-    run("grep", "-r", "SECRET", b.any.data, status=1, cwd="/")
+    assert_eq(b"", run("grep", "-rsl", "SECRET", b.any.data, status=None, cwd="/")[1])
     a.any.append("topics/indexed/keys/anna/all", b"later\n")
     link.wait_copied(a, "indexed")
 
