@@ -24,7 +24,7 @@ static void put_seconds(struct buf *out, int64_t ms)
 	buf_printf(out, " %lld.%03lld\n", (long long)ms / 1000, (long long)ms % 1000);
 }
 
-/* Returns false if this broker pulls no partition of the topic. */
+/* Returns false if this broker pulls no partition of the topic. An unknown lag is -1. */
 static bool measure(const struct mirror_topic *t, int64_t gauges[GAUGE_CNT], unsigned *cnts)
 {
 	bool has_any = false;
@@ -37,7 +37,9 @@ static bool measure(const struct mirror_topic *t, int64_t gauges[GAUGE_CNT], uns
 			continue;
 		has_any = true;
 		cnts[row.status]++;
-		if (row.end >= 0)
+		if (row.end < 0 || row.source_end < 0)
+			gauges[LAG_RECORDS] = -1;
+		else if (gauges[LAG_RECORDS] >= 0)
 			gauges[LAG_RECORDS] += MAX(row.source_end - row.end, (int64_t)0);
 		gauges[LAG_MS] = MAX(gauges[LAG_MS], row.lag_ms);
 		if (row.status == STATUS_PAUSED)
@@ -77,7 +79,9 @@ static void put_link(struct link *l, struct buf families[GAUGE_CNT + 1])
 		for (unsigned i = 0; i < GAUGE_CNT; i++) {
 			buf_printf(&families[i], "topicfs_mirror_%s{link=\"%s\",topic=\"%s\"}",
 				   names[i], l->name, t->topic->name);
-			if (i == LAG_RECORDS)
+			if (gauges[i] < 0)
+				buf_put_str(&families[i], " NaN\n");
+			else if (i == LAG_RECORDS)
 				buf_printf(&families[i], " %lld\n", (long long)gauges[i]);
 			else
 				put_seconds(&families[i], gauges[i]);

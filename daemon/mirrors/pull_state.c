@@ -121,7 +121,8 @@ bool pull_describe(struct pull *p, bool asks_sync, struct survey_row *ret)
 				    .start = -1,
 				    .end = -1,
 				    .synced_end = -1,
-				    .source_end = p->source_end,
+				    /* Without a fetch, the source may have grown. */
+				    .source_end = p->node_idx >= 0 ? p->source_end : -1,
 				    .lag_ms = -1,
 				    .fetch_age_ms = -1,
 				    .complete_age_ms = -1,

@@ -64,7 +64,7 @@ static void put_fields(struct word line, struct buf *out)
 
 struct totals {
 	uint64_t topics, partitions, lag;
-	bool has_lag;
+	bool has_lag, lacks_lag;
 	struct word topic;			    /* of the previous line */
 	struct word lag_seconds, fetch_age_seconds; /* the largest values */
 	struct {
@@ -94,8 +94,11 @@ static void count_state(struct totals *t, struct word state)
 
 static void add_line(struct totals *t, struct word line)
 {
+	const struct word state = text_value(line, "state");
 	struct field f;
 
+	t->lacks_lag |= text_value(line, "partition").len && !text_value(line, "lag").len &&
+			!word_is(state, "promoted") && !word_is(state, "failed-over");
 	while (next_field(&line, &f)) {
 		if (!f.value.len)
 			continue;
@@ -137,7 +140,7 @@ void link_status_put_summary(const struct buf *status, struct buf *out)
 		add_line(&t, line);
 	buf_printf(out, "\"num_topics\":%llu,\"num_partitions\":%llu,\"lag\":",
 		   (unsigned long long)t.topics, (unsigned long long)t.partitions);
-	if (t.has_lag)
+	if (t.has_lag && !t.lacks_lag)
 		buf_printf(out, "%llu", (unsigned long long)t.lag);
 	else
 		buf_put_str(out, "null");
