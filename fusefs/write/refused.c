@@ -354,11 +354,8 @@ static int continue_after_rejection(struct fs *fs, struct handle *h, const char 
 	int r;
 
 	if (!producer_of(h)->appends) {
-		snprintf(
-			why->text, sizeof(why->text),
-			"only a file with O_APPEND continues after a rejected line, so correct the "
-			"line and reopen the file%s%s",
-			m->why ? ": " : "", m->why ?: "");
+		snprintf(why->text, sizeof(why->text), LINE_ERROR_REOPEN "%s%s", m->why ? ": " : "",
+			 m->why ?: "");
 		return m->err;
 	}
 	r = write_after_rejection(fs, h, data, len, why);

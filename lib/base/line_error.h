@@ -11,5 +11,9 @@
 #define LINE_ERROR_AT "line %llu written here"
 #define LINE_ERROR_MORE " and %llu more of this write"
 #define LINE_ERROR_STORED " (records stored before: %llu, up to line %llu)"
+/* This comes first if the writer has continued after the rejection, as it does with a long line. */
+#define LINE_ERROR_REOPEN                                                                          \
+	"only a file with O_APPEND continues after a rejected line, so correct the line and "      \
+	"reopen the file"
 
 #endif

@@ -1,3 +1,4 @@
+#include "lib/base/line_error.h"
 #include "lib/base/sort.h"
 #include "lib/record/key_path.h"
 #include "programs/client/mount_impl.h"
@@ -541,8 +542,13 @@ ssize_t mount_file_write(struct mount_file *f, const void *data, size_t len, uin
 			 struct refusal *r)
 {
 	struct files_request q = { .op = FILES_WRITE, .pos = pos, .data = { data, len } };
+	const size_t advice_len = strlen(LINE_ERROR_REOPEN ": ");
+	const ssize_t written = call_file(f, q, NULL, r);
 
-	return call_file(f, q, NULL, r);
+	/* The user of a gateway or a command has not opened the file. */
+	if (written < 0 && r && !strncmp(r->detail, LINE_ERROR_REOPEN ": ", advice_len))
+		memmove(r->detail, r->detail + advice_len, strlen(r->detail + advice_len) + 1);
+	return written;
 }
 
 void mount_file_read_ahead(struct mount_file *f, size_t max)
