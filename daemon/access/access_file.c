@@ -2,6 +2,7 @@
 #include "daemon/access/quota_file.h"
 #include "daemon/core/backend/backend_lines.h"
 #include "lib/base/line_start.h"
+#include "lib/base/revision.h"
 #include "lib/base/word_parse.h"
 
 #include "lib/base/anonymous.h"
@@ -55,6 +56,7 @@ int access_propose(const struct access_draft *d, struct completion *token, struc
 		snprintf(why->text, sizeof(why->text), "too many changes at once");
 		r = -EMSGSIZE;
 	}
+	cmd.revision = d->revision;
 	cmd.access = sections.data;
 	cmd.access_len = (uint32_t)sections.len;
 	if (!r && sections.len)
@@ -110,6 +112,7 @@ int be_access_write(struct host *host, unsigned table, uint32_t uid, struct word
 	char message[SENTENCE_MAX] = "";
 	int r = files[table] ? 0 : -EOPNOTSUPP;
 
+	d.revision = revision_take(&text);
 	for (size_t pos = 0; !r && pos < text.len; line_no++) {
 		const char *end = memchr(text.text + pos, '\n', text.len - pos);
 		size_t len = end ? (size_t)(end - text.text) - pos : text.len - pos;

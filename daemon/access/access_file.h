@@ -16,6 +16,7 @@ struct access_draft {
 	uint32_t uid; /* of the user who makes the changes */
 	struct buf changes[ACCESS_TABLE_CNT];
 	struct accounts accounts;
+	uint64_t revision;     /* as in struct metadata_cmd */
 	bool is_anonymous;     /* the changes come from a client that has not logged in */
 	bool protects_users;   /* see user_draft_add() */
 	bool is_trial;	       /* the lines are only checked */

@@ -2,9 +2,26 @@
 #include "daemon/access/quota_file.h"
 
 #include "daemon/coordinators/transactions/transactions.h"
+#include "lib/base/word_parse.h"
+#include "raft/metadata/access/user_change.h"
 
 #include <errno.h>
 #include <stdio.h>
+
+int quota_check_user(const struct quota *q, char ret_message[SENTENCE_MAX])
+{
+	const struct word user = q->entity[QUOTA_USER].name;
+	const char *fault;
+	uint64_t uid;
+
+	if (!q->set || q->entity[QUOTA_USER].scope != QUOTA_NAMED ||
+	    !word_parse_uint(user, UINT32_MAX - 1, &uid))
+		return 0;
+	fault = access_user_name_fault(user);
+	if (fault && word_starts_with(user, "User:"))
+		fault = "omit the prefix User:, which only ACLs have";
+	return fault ? sentence_refuse(ret_message, "no user can have this name: %s", fault) : 0;
+}
 
 void quota_add_change(struct access_draft *d, const struct quota *q)
 {
@@ -28,6 +45,9 @@ static int parse(struct access_draft *d, struct word line, bool is_removal,
 	if (quota_parse(line, is_removal, names, &q, ret_message))
 		return -EINVAL;
 	old = quotas_find(host_access(d->host), q.entity);
+	/* An older release may have stored such a name, and the file can be written back. */
+	if (!old && !d->is_trial && quota_check_user(&q, ret_message))
+		return -EINVAL;
 	/* A mistyped removal must not look like a lifted limit. */
 	if (is_removal && (!old || (q.removed != QUOTA_ALL_KEYS && q.removed & ~old->set)))
 		return sentence_fail(ret_message, -ENOENT, "there is no such quota");

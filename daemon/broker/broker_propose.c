@@ -4,6 +4,7 @@
  */
 #include "daemon/broker/broker.h"
 #include "daemon/cluster/wire.h"
+#include "lib/base/revision.h"
 #include "raft/metadata/access/copies.h"
 #include "raft/metadata/versions/versions.h"
 
@@ -248,6 +249,17 @@ static int prepare(struct broker *b, struct metadata_cmd *cmd, char ret_message[
 		"mount, and write finalize to cluster/control");
 }
 
+/* Until every broker can check the revision, only this one does. */
+static int check_revision(const struct metadata *md, struct metadata_cmd *cmd,
+			  char ret_message[SENTENCE_MAX])
+{
+	if (cmd->revision && cmd->revision != metadata_applied_index(md))
+		return sentence_fail(ret_message, -ESTALE, REVISION_STALE_TEXT);
+	if (metadata_version(md) < SINCE_SYNC_QUORUM)
+		cmd->revision = 0;
+	return 0;
+}
+
 int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion *token,
 		   struct be_why *why)
 {
@@ -256,7 +268,7 @@ int broker_propose(struct broker *b, struct metadata_cmd *cmd, struct completion
 	int r;
 
 	trash_prepare(&b->host, cmd);
-	r = prepare(b, cmd, message);
+	r = check_revision(host_metadata(&b->host), cmd, message) ?: prepare(b, cmd, message);
 	added = added_bytes(b, host_metadata(&b->host), cmd);
 	if (!r)
 		r = check_memory(b, added, message);

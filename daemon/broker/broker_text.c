@@ -185,6 +185,8 @@ static void put_controller(struct broker *b, struct buf *out)
 	if (c)
 		cluster_put_stop(c, out);
 	host_cluster_id_text(&b->host, id);
+	buf_printf(out, " revision=%llu",
+		   (unsigned long long)metadata_applied_index(host_metadata(&b->host)));
 	buf_printf(out, " cluster=%s%s", id,
 		   !b->follower && metadata_version(host_metadata(&b->host)) < wire_newest()
 			   ? " upgrade=unfinalized"

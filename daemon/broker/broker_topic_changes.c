@@ -3,6 +3,7 @@
  */
 #include "daemon/broker/broker.h"
 #include "daemon/core/backend/backend_lines.h"
+#include "lib/base/revision.h"
 #include "raft/metadata/setting_start.h"
 
 #include <errno.h>
@@ -71,6 +72,7 @@ int be_topic_config(struct host *host, struct be_topic *t, const struct be_calle
 
 	if (t->internal && !t->is_audit)
 		return refuse_internal(why);
+	cmd.revision = revision_take(&(struct word){ text, len });
 	r = topic_config_parse(text, len, &b->topic_defaults, cmd.changes, &cmd.change_cnt,
 			       why->text);
 	if (r)

@@ -14,6 +14,7 @@
 
 #include "lib/base/log.h"
 #include "lib/base/name.h"
+#include "lib/base/revision.h"
 #include "raft/metadata/setting_start.h"
 
 #include <ctype.h>
@@ -687,7 +688,7 @@ static int start_repair(struct control *c, struct completion *token)
 int be_cluster_control(struct host *host, const struct be_caller *caller, const char *text,
 		       size_t len, struct completion *token, struct be_why *why)
 {
-	const struct word lines = word_skip_bom((struct word){ text, len });
+	struct word lines = word_skip_bom((struct word){ text, len });
 	struct control c = {
 		.b = broker_of(host), .caller = caller, .why = why, .job.uid = caller->uid
 	};
@@ -701,6 +702,8 @@ int be_cluster_control(struct host *host, const struct be_caller *caller, const 
 		return control_create(c.b, caller, lines.text, lines.len, token, why);
 	if (control_is_erase(lines))
 		return control_erase(c.b, caller, lines, token, why);
+	if (word_starts_with(lines, "reassign "))
+		c.job.revision = revision_take(&lines);
 	err = do_lines(&c, lines.text, lines.len);
 	if (!err && c.settings.override_mask)
 		err = change_settings(&c, token);

@@ -36,6 +36,7 @@ struct control_job {
 	char address[METADATA_STR_MAX + 1];
 	struct buf assigns; /* METADATA_ASSIGN: built by metadata_put_assign() */
 	uint16_t assign_cnt;
+	uint64_t revision; /* as in struct metadata_cmd */
 };
 
 /* control_jobs.c: submits a job. It reports its result like control_elect(). */

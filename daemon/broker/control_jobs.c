@@ -80,6 +80,7 @@ int control_job(struct broker *b, const struct control_job *job, struct completi
 {
 	struct metadata_cmd cmd = { .kind = job->kind,
 				    .actor = metadata_actor_of(job->uid),
+				    .revision = job->revision,
 				    .node = job->node,
 				    .assign = job->assigns.data,
 				    .assign_cnt = job->assign_cnt };

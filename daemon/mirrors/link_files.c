@@ -3,6 +3,7 @@
 
 #include "daemon/core/backend/backend_lines.h"
 #include "lib/base/anonymous.h"
+#include "lib/base/revision.h"
 #include "raft/metadata/setting_start.h"
 
 #include <errno.h>
@@ -121,9 +122,13 @@ static int configure(struct mirrors *all, const struct metadata_link *ml, const 
 	struct link_change change = { .action = LINK_CONFIGURE, .id = ml->version };
 	char message[SENTENCE_MAX] = "out of memory";
 	struct link_settings old, s;
+	const uint64_t revision = revision_take(&text);
 	struct buf stored = { 0 };
 	int r;
 
+	/* The command fails if the link's version changes before it is applied. */
+	if (revision && revision != metadata_applied_index(host_metadata(all->host)))
+		return sentence_fail(why->text, -ESTALE, REVISION_STALE_TEXT);
 	link_settings_init(&old);
 	r = link_settings_apply(&old, word_of(ml->settings), message);
 	s = old;

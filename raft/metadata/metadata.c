@@ -1,6 +1,7 @@
 #include "lib/base/array.h"
 #include "lib/base/fund.h"
 #include "lib/base/hash.h"
+#include "lib/base/revision.h"
 #include "raft/metadata/metadata_state.h"
 
 #include <errno.h>
@@ -537,6 +538,7 @@ int metadata_rehearse(struct metadata *copy, const struct metadata_cmd *cmd,
 void metadata_apply(struct metadata *md, uint64_t index, uint64_t term, const void *data,
 		    size_t len, struct metadata_result *ret)
 {
+	const uint64_t revision = md->applied_index;
 	struct metadata_forwarder *f = NULL;
 	struct metadata_cmd cmd;
 	uint8_t *id;
@@ -560,7 +562,9 @@ void metadata_apply(struct metadata *md, uint64_t index, uint64_t term, const vo
 		if (!f)
 			return;
 	}
-	ret->err = metadata_check(md, &cmd, ret->sentence);
+	ret->err = cmd.revision && cmd.revision != revision
+			   ? sentence_fail(ret->sentence, -ESTALE, REVISION_STALE_TEXT)
+			   : metadata_check(md, &cmd, ret->sentence);
 	if (!ret->err) {
 		metadata_move_audit(md, &cmd, len);
 		move(md, &cmd, ret);

@@ -77,6 +77,8 @@ struct metadata_partition {
 	/* The last delete-records that some replica may have missed, and its leader epoch. */
 	int32_t trim_epoch;
 	int64_t trim_offset;
+	/* While a reassignment has leaving replicas, the replicas before it. Otherwise zeros. */
+	uint32_t former[FACTOR_MAX];
 };
 
 /* The internal topics whose usual name a user may have taken. See metadata_roles.c. */

@@ -358,6 +358,8 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
 
 	if (metadata_cmd_has_new_compression(cmd))
 		flags |= METADATA_CMD_NEW_COMPRESSION;
+	if (cmd->revision)
+		flags |= METADATA_CMD_REVISION;
 	if (metadata_cmd_creates_mirror(cmd))
 		flags |= METADATA_CMD_MIRROR;
 	if (cmd->kind == METADATA_JOIN ? cmd->has_synced : cmd->uses_shares)
@@ -370,6 +372,8 @@ void metadata_cmd_encode(const struct metadata_cmd *cmd, struct buf *out)
 	buf_put_le64(out, (uint64_t)cmd->time_ms);
 	if (cmd->actor.is_known)
 		buf_put_le32(out, cmd->actor.uid);
+	if (cmd->revision)
+		buf_put_le64(out, cmd->revision);
 	if (has_id(cmd->kind))
 		buf_put(out, metadata_cmd_id(cmd), 16);
 	put_payload(out, cmd);
@@ -638,13 +642,15 @@ int metadata_cmd_decode(const void *data, size_t len, struct metadata_cmd *ret)
 	cmd.time_ms = (int64_t)cur_get_le64(&c);
 	if (version & METADATA_CMD_HAS_ACTOR)
 		cmd.actor = metadata_actor_of(cur_get_le32(&c));
+	if (version & METADATA_CMD_REVISION && !(cmd.revision = cur_get_le64(&c)))
+		return -EBADMSG;
 	has_new_compression = version & METADATA_CMD_NEW_COMPRESSION;
 	if (cmd.kind == METADATA_BROKER || cmd.kind == METADATA_JOIN)
 		cmd.defaults_to_producer = has_new_compression;
 	is_mirror = version & METADATA_CMD_MIRROR;
 	cmd.has_synced = cmd.kind == METADATA_JOIN && version & METADATA_CMD_SHARES;
 	cmd.uses_shares = cmd.kind != METADATA_JOIN && version & METADATA_CMD_SHARES;
-	version &= METADATA_CMD_SHARES - 1;
+	version &= METADATA_CMD_REVISION - 1;
 	if (c.err)
 		return -EBADMSG;
 	if (!version || version > METADATA_CMD_VERSION_MAJORITY || cmd.kind < METADATA_NOOP ||

@@ -2,10 +2,11 @@
  * The commands of the metadata log, as bytes. All numbers little-endian; str8 is a length byte and
  * so many bytes.
  *
- *   u8  version (1 to 4, plus the flags 32 and 64, plus 128 if the command has an actor), u8 kind
+ *   u8  version (1 to 4, plus the flags 8 to 64, plus 128 if the command has an actor), u8 kind
  *   16  directory id, u64 incarnation, u64 number of the forwarder; all 0: none
  *   i64 time: the proposer's wall clock, milliseconds
  *   u32 the actor's uid, if there is one
+ *   u64 the revision, with the flag 8
  *   then by kind:
  *   NOOP      nothing
  *   BROKER    u32 node, 16 directory id, u64 incarnation, str8 address, str8 rack
@@ -105,6 +106,7 @@
 #define METADATA_CMD_VERSION_EXTENDED 2
 #define METADATA_CMD_VERSION_LIVE 3
 #define METADATA_CMD_VERSION_MAJORITY 4
+#define METADATA_CMD_REVISION 8
 #define METADATA_CMD_SHARES 16
 #define METADATA_CMD_MIRROR 32
 #define METADATA_CMD_NEW_COMPRESSION 64
@@ -251,6 +253,8 @@ struct metadata_cmd {
 	struct metadata_origin origin;
 	int64_t time_ms;
 	struct metadata_actor actor; /* the proposer removes it unless the command is audited */
+	/* Unless it is 0, the command fails with -ESTALE if the previous one has another index. */
+	uint64_t revision;
 
 	uint8_t topic_id[16];	       /* CREATE DELETE CONFIG PERMS CREATE_INTERNAL */
 	uint8_t group_id[16];	       /* GROUP_* */

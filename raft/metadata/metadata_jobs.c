@@ -193,6 +193,13 @@ bool metadata_revert(const struct metadata *md, const struct metadata_topic *t, 
 		}
 	}
 	memset(ret_nodes, 0, FACTOR_MAX * sizeof(*ret_nodes));
+	for (unsigned i = 0; i < FACTOR_MAX && p->former[i]; i++) {
+		const uint8_t bit = chosen & metadata_replica(p, p->former[i]);
+
+		if (bit)
+			ret_nodes[cnt++] = p->former[i];
+		chosen &= (uint8_t)~bit;
+	}
 	for (unsigned i = 0; i < p->replica_cnt; i++)
 		if (chosen >> i & 1)
 			ret_nodes[cnt++] = p->replicas[i];
@@ -233,6 +240,11 @@ static void assign(struct metadata *md, const struct metadata_assign *a)
 	for (unsigned i = 0; i < old.replica_cnt; i++)
 		if (!metadata_replica(p, old.replicas[i]))
 			put_replica(p, &old, old.replicas[i], true);
+	if (old.leaving && old.former[0])
+		memcpy(p->former, old.former, sizeof(p->former));
+	else if (md->upgrade.version >= SINCE_SYNC_QUORUM)
+		memcpy(p->former, old.replicas,
+		       sizeof(*p->former) * MIN(old.replica_cnt, (uint8_t)FACTOR_MAX));
 	metadata_settle(md, t, p);
 }
 
@@ -482,6 +494,8 @@ static void add(struct metadata *md, const struct metadata_cmd *cmd)
 
 		p->version += (p->leaving & bit) != 0;
 		p->leaving &= (uint8_t)~bit;
+		if (!p->leaving)
+			memset(p->former, 0, sizeof(p->former));
 		if (!bit)
 			metadata_take_share(md, t, p, b);
 		metadata_settle(md, t, p);

@@ -23,14 +23,7 @@
 
 int metadata_check_subject_name(const char *name)
 {
-	char plain[TOPIC_NAME_MAX + 1];
-
-	if (strlen(name) > TOPIC_NAME_MAX)
-		return -ENAMETOOLONG;
-	snprintf(plain, sizeof(plain), "%s", name);
-	for (char *slash = plain; (slash = strstr(slash, "%2F"));)
-		*slash = '_';
-	return topic_name_check(plain);
+	return subject_name_check(name, strlen(name));
 }
 
 const struct metadata_schema *metadata_next_schema(const struct metadata *md,

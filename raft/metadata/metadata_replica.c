@@ -357,6 +357,8 @@ void metadata_settle(struct metadata *md, const struct metadata_topic *t,
 			has_room = add_missing(md, t, p, factor - staying_cnt(p));
 		has_room = p->replica_cnt > factor && p->leader && drop_spare(md, t, p);
 	} while (has_room);
+	if (!p->leaving)
+		memset(p->former, 0, sizeof(p->former));
 
 	/* Drop dead and marked members from the ISR if enough others are in sync. */
 	fit = metadata_fit(md, p);

@@ -78,7 +78,7 @@
  *   erasures, as docs/internals/disk-format.md describes
  *
  *   of version 18, which a cluster writes once it has wire version 13: all of version 17, and each
- *   partition ends with u8 slack
+ *   partition ends with u8 slack, and if it has leaving replicas with 5 times u32 former replica
  *
  * Version 2 is the payload alone. Version 1 had no groups, and ended with the forwarders. Every
  * version is still read.
@@ -269,6 +269,8 @@ static void put_partition(struct buf *out, uint32_t version, const struct metada
 	buf_put_le64(out, (uint64_t)p->trim_offset);
 	if (version >= SNAPSHOT_VERSION_SLACK)
 		buf_put_u8(out, p->slack);
+	for (unsigned i = 0; version >= SNAPSHOT_VERSION_SLACK && p->leaving && i < FACTOR_MAX; i++)
+		buf_put_le32(out, p->former[i]);
 }
 
 static void put_cluster(struct buf *out, uint32_t version, const struct metadata *md)
@@ -444,6 +446,8 @@ static int get_partition(struct cursor *c, uint32_t version, const struct metada
 	}
 	if (version >= SNAPSHOT_VERSION_SLACK)
 		p->slack = cur_get_u8(c);
+	for (unsigned i = 0; version >= SNAPSHOT_VERSION_SLACK && p->leaving && i < FACTOR_MAX; i++)
+		p->former[i] = cur_get_le32(c);
 	if (p->has_synced & ~p->marked || p->flush > METADATA_FLUSH_COMPLETE ||
 	    p->trim_offset < 0 || p->slack >= REPLICA_MAX)
 		return -EBADMSG;

@@ -2,6 +2,7 @@
 #include "lib/base/fund.h"
 #include "lib/base/name.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 const char *const topic_cleanup_choices[] = { "delete", "compact", "compact,delete", "none", NULL };
@@ -81,6 +82,18 @@ static bool is_spelling(const char *text, size_t len)
 	return len <= SPELLING_MAX;
 }
 
+int subject_name_check(const char *name, size_t len)
+{
+	char plain[TOPIC_NAME_MAX];
+
+	if (len > TOPIC_NAME_MAX)
+		return -ENAMETOOLONG;
+	memcpy(plain, name, len);
+	for (char *slash; (slash = memmem(plain, len, "%2F", 3));)
+		*slash = '_';
+	return topic_name_check_len(plain, len);
+}
+
 static int check_text(unsigned setting, const char *text, size_t len,
 		      char ret_sentence[SENTENCE_MAX])
 {
@@ -94,9 +107,11 @@ static int check_text(unsigned setting, const char *text, size_t len,
 				       "bytes",
 				       topic_settings[setting].name, THROTTLED_REPLICAS_MAX);
 	}
-	if (len && topic_name_check_len(text, len))
-		return sentence_refuse(ret_sentence, "schema must be a subject name, not \"%.*s\"",
-				       (int)MIN(len, (size_t)64), text);
+	if (len && subject_name_check(text, len))
+		return sentence_refuse(ret_sentence,
+				       "schema must be a subject name, not \"%.*s\"%s",
+				       (int)MIN(len, (size_t)64), text,
+				       memchr(text, '/', len) ? "; write a slash as %2F" : "");
 	return 0;
 }
 

@@ -138,5 +138,7 @@ void topic_config_print(const struct topic_config *effective, struct buf *out);
 const char *topic_config_text(const struct topic_config *c, enum topic_setting s);
 /* Frees the texts of an own config. Takes NULL. */
 void topic_config_fini(struct topic_config *own);
+/* Like topic_name_check_len(), but also accepts "%2F", which stands for a slash. */
+MUST_CHECK int subject_name_check(const char *name, size_t len);
 
 #endif

@@ -191,7 +191,9 @@ static int in_entry(struct call *q, struct quota *ret, char ret_message[SENTENCE
 		error = error ? error : add_op(ret, name, value, is_removal, ret_message);
 	}
 	in_tags(q);
-	return !error && quota_check(ret, ret_message) ? ERROR_INVALID_REQUEST : error;
+	return !error && (quota_check(ret, ret_message) || quota_check_user(ret, ret_message))
+		       ? ERROR_INVALID_REQUEST
+		       : error;
 }
 
 static void copy_entity(struct call from, struct call *q)

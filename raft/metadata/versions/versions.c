@@ -2,6 +2,8 @@
 
 #include "lib/quota/quota.h"
 
+#include <string.h>
+
 VERSIONS_COVER(COMMAND_VERSIONS, METADATA_KIND_LAST);
 VERSIONS_COVER(QUOTA_KEY_VERSIONS, QUOTA_KEY_CNT);
 
@@ -72,6 +74,9 @@ unsigned metadata_settings_since(const struct metadata_cmd *cmd)
 		int64_t value = value_of(&topic_settings[c->setting], c->num, c->text_len);
 
 		since = MAX(since, change_since(SETTING_OF_TOPIC, c->setting, c->reset, value));
+		if (c->setting == TOPIC_SCHEMA && !c->reset && c->text &&
+		    memchr(c->text, '%', c->text_len))
+			since = MAX(since, (unsigned)SINCE_SYNC_QUORUM);
 	}
 	for (unsigned i = 0; i < cmd->group_change_cnt; i++) {
 		const struct setting_change *c = &cmd->group_changes[i];

@@ -27,7 +27,8 @@ with Broker("--node", "42", "--rack", "r1"):
     with open(MNT + "/metrics", encoding="utf-8") as f:
         assert f'topicfs_build_info{{version="{version}",commit="{commit}"}} 1\n' in f.read()
     controller, = cluster("controller")
-    assert re.fullmatch(r"id=42 term=\d+ gateways=new cluster=[\w-]{22}", controller), controller
+    assert re.fullmatch(r"id=42 term=\d+ gateways=new revision=\d+ cluster=[\w-]{22}",
+                        controller), controller
     assert_eq(2, len(cluster("partitions")))
     assert_eq([], cluster("control"), "nothing runs")
     control(b"elect all\n")
