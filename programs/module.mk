@@ -39,7 +39,7 @@ programs/http/filter_CHECKS := http_filter*
 FOLDERS += programs/http
 programs/http_SRC := admission.c append.c asset.c cluster.c committed.c conns.c consume.c \
 	encoding.c event_id.c feed.c follow.c group.c group_change.c group_list.c \
-	broadcast.c follow_events.c tail.c lane.c repeat.c wire.c guard.c key.c \
+	broadcast.c follow_events.c follow_range.c tail.c lane.c repeat.c wire.c guard.c key.c \
 	member.c message.c offsets.c once.c operations.c producer.c publish.c queue.c redrive.c \
 	route.c server.c settings.c topic.c files.c trash_calls.c upgrade.c values.c
 programs/http_USES := lib/record programs/client programs/security programs/http/filter \
@@ -59,6 +59,7 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 	console/style.css console/tabs.js console/topic.js console/topics.js \
 	console/transactions.js console/trash.js console/value.js \
 	console/access.js console/acls.js console/quotas.js console/users.js \
+	console/clicks.js console/login.js \
 	console/link.js console/linkcommands.js console/links.js console/linktables.js
 programs/http_CHECKS := http_publish http_users console_groups console_records http_consume \
 	http_group http_joined

@@ -29,6 +29,7 @@ INCLUDE_SCRIPT(api);
 INCLUDE_SCRIPT(broker);
 INCLUDE_SCRIPT(browse);
 INCLUDE_SCRIPT(chart);
+INCLUDE_SCRIPT(clicks);
 INCLUDE_SCRIPT(dialog);
 INCLUDE_SCRIPT(diff);
 INCLUDE_SCRIPT(dom);
@@ -43,6 +44,7 @@ INCLUDE_SCRIPT(link);
 INCLUDE_SCRIPT(linkcommands);
 INCLUDE_SCRIPT(links);
 INCLUDE_SCRIPT(linktables);
+INCLUDE_SCRIPT(login);
 INCLUDE_SCRIPT(main);
 INCLUDE_SCRIPT(moves);
 INCLUDE_SCRIPT(overview);
@@ -77,6 +79,7 @@ static const struct asset assets[] = {
 	SCRIPT(broker),
 	SCRIPT(browse),
 	SCRIPT(chart),
+	SCRIPT(clicks),
 	SCRIPT(dialog),
 	SCRIPT(diff),
 	SCRIPT(dom),
@@ -91,6 +94,7 @@ static const struct asset assets[] = {
 	SCRIPT(linkcommands),
 	SCRIPT(links),
 	SCRIPT(linktables),
+	SCRIPT(login),
 	SCRIPT(main),
 	SCRIPT(moves),
 	SCRIPT(overview),

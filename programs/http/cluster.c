@@ -1,4 +1,5 @@
 /* Endpoints for the state of the cluster: its brokers, operations, errors, metrics and health. */
+#include "lib/base/revision.h"
 #include "programs/client/liveness.h"
 #include "programs/client/text.h"
 #include "programs/http/calls.h"
@@ -26,6 +27,28 @@ bool call_cluster(struct request *q, struct answer *a)
 	buf_put_str(&a->body, "}\n");
 	buf_fini(&text);
 	return good;
+}
+
+bool call_controller(struct request *q, struct answer *a)
+{
+	struct buf text = { 0 };
+	bool good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/controller");
+
+	text_put_words(text_first_line(&text), &a->body);
+	buf_put_u8(&a->body, '\n');
+	buf_fini(&text);
+	return good;
+}
+
+bool cluster_put_condition(struct request *q, struct buf *lines)
+{
+	uint64_t revision;
+
+	if (!request_number(q, "if_revision", 1, INT64_MAX, 0, &revision))
+		return false;
+	if (revision)
+		buf_printf(lines, REVISION_PREFIX "%llu\n", (unsigned long long)revision);
+	return true;
 }
 
 bool call_stats(struct request *q, struct answer *a)

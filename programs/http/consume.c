@@ -134,6 +134,9 @@ static bool select_records(struct request *q, const char *def, struct selection 
 	if (!request_number(q, "offset", 0, INT64_MAX, 0, &number))
 		return false;
 	ret->offset = offset ? (int64_t)number : -1;
+	/* The mount rejects leading zeros. */
+	while (offset && *offset == '0' && offset[1])
+		offset++;
 	from = offset ? offset : from ? from : def;
 	snprintf(ret->from, sizeof(ret->from), "%s", from);
 	restore_time(ret->from);
@@ -491,6 +494,8 @@ bool call_consume(struct request *q, struct answer *a)
 	deadline_ms = clock_read_ms(CLOCK_MONOTONIC) + (int64_t)timeout_ms;
 	if (request_arg(q, "to") && !follows)
 		return refuse_http(&q->refusal, 400, "to requires Accept: text/event-stream");
+	if ((request_arg(q, "pin") || request_arg(q, "end_id")) && !request_arg(q, "to"))
+		return refuse_http(&q->refusal, 400, "pin and end_id require to");
 	if (request_arg(q, "sequence") && !group)
 		return refuse_http(&q->refusal, 400, "sequence requires group_id");
 	if (group && !follows)
@@ -505,9 +510,10 @@ bool call_consume(struct request *q, struct answer *a)
 				       .from = s.from,
 				       .to = s.to,
 				       .filter = request_arg(q, "filter"),
+				       .end_id = request_arg(q, "end_id"),
 				       .partition = s.partition,
 				       .is_all = !s.has_partition };
-	if (!topic_check_instance(q))
+	if (!request_flag(q, "pin", &query.is_pinned) || !topic_check_instance(q))
 		return false;
 	if (follows ? !follow_start(q, a, &query) : !read_records(q, a, &s, max, deadline_ms))
 		return refuse_selection(q, &s);

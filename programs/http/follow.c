@@ -4,6 +4,8 @@
 #include "lib/base/clock.h"
 #include "lib/base/duration.h"
 #include "lib/base/hash.h"
+#include "lib/base/rfc3339.h"
+#include "lib/base/word_parse.h"
 #include "programs/http/calls.h"
 #include "programs/http/filter/filter.h"
 #include "programs/http/key.h"
@@ -20,9 +22,22 @@
 /* Makes a client reconnect after one second. */
 #define RETRY_LINE "retry: 1000\n"
 
+bool follow_parse_time(const char *position, int64_t *ret_ms)
+{
+	uint64_t ms = 0;
+
+	if (*position != 't')
+		return !rfc3339_decode(position, strlen(position), ret_ms);
+	if (word_parse_uint(word_of(position + 1), INT64_MAX, &ms))
+		return false;
+	*ret_ms = (int64_t)ms;
+	return true;
+}
+
 struct stream *follow_new(struct request *q, const struct follow_query *query)
 {
 	struct stream *s = calloc(1, sizeof(*s));
+	int64_t ignored;
 
 	if (s)
 		s->feeds = calloc(1, sizeof(*s->feeds));
@@ -41,6 +56,9 @@ struct stream *follow_new(struct request *q, const struct follow_query *query)
 	s->reported_ms = clock_read_ms(CLOCK_MONOTONIC);
 	if (*query->to)
 		snprintf(s->to, sizeof(s->to), "..%s", query->to);
+	/* A span of time has no older records, but a resume at an offset would include them. */
+	if (!follow_parse_time(query->to, &ignored) || !follow_parse_time(query->from, &s->min_ms))
+		s->min_ms = INT64_MIN;
 	if (query->filter && !(s->filter = filter_new(query->filter, &q->refusal))) {
 		follow_free(s);
 		return NULL;
@@ -56,6 +74,7 @@ void follow_free(struct stream *s)
 		return;
 	subscriber_fini(&s->subscriber);
 	stream_close_files(s);
+	follow_range_free(s->range);
 	offsets_fini(&s->tail.next);
 	free(s->feeds);
 	filter_free(s->filter);
@@ -157,9 +176,7 @@ static bool start_again(struct request *q, const struct follow_query *query, str
 	return true;
 }
 
-/* Reads the place of the first record from `position` on, such as "5@-10". Leaves *ret unchanged if
- * there is no record. */
-static bool peek(struct request *q, const char *position, struct place *ret, struct refusal *r)
+bool follow_peek(struct request *q, const char *position, struct place *ret, struct refusal *r)
 {
 	char name[PATH_MAX];
 	struct feed feed;
@@ -187,7 +204,7 @@ static bool find_start(struct request *q, struct stream *s, uint32_t partition, 
 	char position[192];
 
 	snprintf(position, sizeof(position), "%u@%s", partition, s->id.base);
-	if (!peek(q, position, &place, r))
+	if (!follow_peek(q, position, &place, r))
 		return false;
 	offsets_set(&s->starts, partition, MIN(place.offset, end));
 	return true;
@@ -312,7 +329,7 @@ static bool rewind_starts(struct request *q, const struct follow_query *query, s
 	struct place first = { .offset = -1 };
 	struct refusal ignored = { 0 };
 
-	if (!peek(q, query->name, &first, &ignored))
+	if (!follow_peek(q, query->name, &first, &ignored))
 		return false;
 	if (first.offset < 0)
 		return true;
@@ -426,7 +443,10 @@ bool follow_start(struct request *q, struct answer *a, const struct follow_query
 
 	a->type = "text/event-stream";
 	/* The topic may have been replaced before its files were opened. */
-	if (s && (id && *id ? start_at_id(q, query, s, id) : start_at_position(q, query, s)) &&
+	if (s &&
+	    (query->is_pinned || query->end_id ? follow_range_start(q, query, s)
+	     : id && *id		       ? start_at_id(q, query, s, id)
+					       : start_at_position(q, query, s)) &&
 	    topic_is_instance(q, s->id.instance))
 		a->stream = s;
 	else

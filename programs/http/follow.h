@@ -22,8 +22,9 @@ struct follow_query {
 	const char *name;      /* a stream or a range, such as "all@latest" or "5@100..200" */
 	const char *from, *to; /* its positions; to is empty for a stream */
 	const char *filter;    /* NULL: all records */
+	const char *end_id;    /* NULL unless the ends of the range are given as offsets */
 	uint32_t partition;    /* unless is_all */
-	bool is_all;
+	bool is_all, is_pinned;
 };
 
 /* Starts following the topic q->name, or resumes at the request's Last-Event-ID. Returns false with

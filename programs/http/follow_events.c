@@ -66,8 +66,7 @@ void stream_put_data(struct stream *s, struct word text)
 	buf_put_u8(&s->out, '\n');
 }
 
-/* Sends a `progress` or `end` event. */
-static void put_progress(struct stream *s, const char *type)
+void stream_put_progress(struct stream *s, const char *type)
 {
 	if (s->scanned)
 		stream_put_id(s);
@@ -84,7 +83,9 @@ static bool has_progress(const struct stream *s)
 
 static void put_message(struct stream *s, const struct place *place, struct word message)
 {
-	int matches = filter_match(s->filter, message.text, message.len);
+	int matches = place->timestamp_ms < s->min_ms
+			      ? 0
+			      : filter_match(s->filter, message.text, message.len);
 
 	if (s->id.check == CHECK_REPEAT)
 		s->id.check = CHECK_DELETIONS;
@@ -95,17 +96,17 @@ static void put_message(struct stream *s, const struct place *place, struct word
 	s->scanned++;
 	if (matches > 0) {
 		stream_put_id(s);
-		if (s->filter)
+		if (s->filter || s->min_ms != INT64_MIN)
 			buf_printf(&s->out, "scanned: %llu\n", (unsigned long long)s->scanned);
 		stream_put_data(s, message);
 	}
 	if (matches < 0)
 		s->out.err = -ENOMEM;
 	if (has_progress(s) && clock_read_ms(CLOCK_MONOTONIC) - s->reported_ms >= PROGRESS_MS)
-		put_progress(s, "progress");
+		stream_put_progress(s, "progress");
 }
 
-static void put_record(struct stream *s, const char *line, size_t len)
+void stream_put_record(struct stream *s, const char *line, size_t len)
 {
 	struct place place = { 0 };
 	struct buf text = { 0 };
@@ -143,7 +144,7 @@ static void end_range(struct stream *s, struct feed *f)
 	*f = s->feeds[--s->cnt];
 	s->has_ended = !s->cnt;
 	if (s->has_ended)
-		put_progress(s, "end");
+		stream_put_progress(s, "end");
 }
 
 static void on_failure(struct stream *s, const struct feed *f, const struct refusal *r)
@@ -180,7 +181,7 @@ static bool take_event(struct stream *s)
 		switch (has_tail ? tail_next(&s->tail, &r, &line, &len)
 				 : feed_next(f, &r, &line, &len)) {
 		case FEED_LINE:
-			put_record(s, line, len);
+			stream_put_record(s, line, len);
 			return true;
 		case FEED_FAILED:
 			on_failure(s, f, &r);
@@ -298,7 +299,7 @@ static bool take_records(struct stream *s, const struct delivery *d)
 			    (struct word){ (const char *)d->text.data + r->begin, r->len });
 	}
 	if (has_progress(s))
-		put_progress(s, "progress");
+		stream_put_progress(s, "progress");
 	return true;
 }
 
@@ -360,7 +361,7 @@ static bool advance(struct stream *s)
 	} else if (take_event(s)) {
 		return true;
 	} else if (has_progress(s)) {
-		put_progress(s, "progress");
+		stream_put_progress(s, "progress");
 	} else if (s->is_id_due) {
 		stream_put_id(s);
 		buf_put_u8(&s->out, '\n');

@@ -21,8 +21,10 @@ struct stream {
 	int client_fd;
 	bool can_send_directly; /* the broadcast's thread may write to client_fd */
 	bool is_decoded;
-	char to[80];	    /* "..END" for a range, otherwise empty */
-	struct feed *feeds; /* owned */
+	char to[80];		    /* "..END" for a range, otherwise empty */
+	int64_t min_ms;		    /* older records are outside the range */
+	struct follow_range *range; /* owned; only for a pinned range, which has no other feeds */
+	struct feed *feeds;	    /* owned */
 	unsigned cnt, turn;
 	/* If set, it takes each step towards new output, and returns false at the end (values.c).
 	 */
@@ -57,11 +59,26 @@ struct stream *follow_new(struct request *q, const struct follow_query *query);
 /* Opens feeds at the stream's ID, as for a client that resumes. Fails with q->refusal. */
 bool stream_reopen(struct stream *s);
 
+/* Reads the place of the first record from `position` on, such as "5@-10". Leaves *ret unchanged if
+ * there is no record. */
+bool follow_peek(struct request *q, const char *position, struct place *ret, struct refusal *r);
+/* Returns false unless the position is an RFC 3339 time or tMILLISECONDS. */
+bool follow_parse_time(const char *position, int64_t *ret_ms);
+
+/* ---- follow_range.c ---- */
+
+/* Starts or resumes a pinned range. Fails with q->refusal. */
+bool follow_range_start(struct request *q, const struct follow_query *query, struct stream *s);
+void follow_range_free(struct follow_range *r);
+
 /* ---- follow_events.c ---- */
 
 /* A partition's term of the checksum. It is 0 for offset 0, so partitions can be added. */
 uint64_t stream_hash_start(const struct stream *s, uint32_t partition);
 void stream_put_id(struct stream *s);
+void stream_put_record(struct stream *s, const char *line, size_t len);
+/* Sends a `progress` or `end` event. */
+void stream_put_progress(struct stream *s, const char *type);
 void stream_put_data(struct stream *s, struct word text);
 /* Waits for one of these feeds. After WAIT_TIMEOUT, the output has a keep-alive comment. */
 enum wait_end stream_wait(struct stream *s, struct feed *feeds, unsigned cnt);

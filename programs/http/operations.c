@@ -70,7 +70,7 @@ bool call_reassign(struct request *q, struct answer *a)
 	/* The name becomes a word of a command. */
 	if (topic_name_check(q->name))
 		return refuse_http(&q->refusal, 400, "invalid topic name");
-	good = take_reassignment(q, &command) &&
+	good = take_reassignment(q, &command) && cluster_put_condition(q, &command) &&
 	       mount_write(&q->http->mount, &command, &q->refusal, "cluster/control");
 	a->status = 204;
 	buf_fini(&command);

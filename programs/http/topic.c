@@ -4,6 +4,7 @@
 #include "programs/http/calls.h"
 
 #include "lib/base/name.h"
+#include "lib/base/word_parse.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -212,6 +213,22 @@ static void take_number(struct scan *s, const char *setting, struct buf *out)
 		scan_fail(s, "num_partitions and replication_factor must be positive integers");
 }
 
+/* The registry's API spells a slash in a subject as it is, and the mount as %2F. */
+static void escape_subject(struct buf *config)
+{
+	struct buf escaped = { .err = buf_err(config) };
+	struct word line;
+
+	for (size_t pos = 0; text_line(config, &pos, &line); buf_put_u8(&escaped, '\n'))
+		for (size_t i = 0; i < line.len; i++)
+			if (line.text[i] == '/' && word_starts_with(line, "schema="))
+				buf_put_str(&escaped, "%2F");
+			else
+				buf_put_u8(&escaped, (uint8_t)line.text[i]);
+	buf_fini(config);
+	*config = escaped;
+}
+
 static bool parse_request(struct request *q, struct topic_request *w, bool with_name)
 {
 	struct scan_value name;
@@ -240,6 +257,7 @@ static bool parse_request(struct request *q, struct topic_request *w, bool with_
 	if (memchr(w->name.data ? (char *)w->name.data : "", 0, w->name.len))
 		return refuse_http(&q->refusal, 400, "name must not contain a NUL character");
 	buf_put_u8(&w->name, 0);
+	escape_subject(&w->config);
 	return !buf_err(&w->name) && !buf_err(&w->config)
 		       ? true
 		       : refuse(&q->refusal, ENOMEM, "not enough memory for the settings");
@@ -301,7 +319,7 @@ bool call_topic_change(struct request *q, struct answer *a)
 
 	if (good && !w.config.len)
 		good = refuse_http(&q->refusal, 400, "the request body contains no settings");
-	good = good &&
+	good = good && cluster_put_condition(q, &w.config) &&
 	       mount_write(&q->http->mount, &w.config, &q->refusal, "topics/%s/config", q->name);
 	if (good)
 		appenders_forget(q->http->appenders, q->name);

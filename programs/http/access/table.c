@@ -1,5 +1,7 @@
 #include "programs/http/access/table.h"
 
+#include "programs/http/calls.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,7 +99,8 @@ bool table_commit(struct table_change *c, struct request *q, const char *path, c
 		refuse_http(r, 413, "too many changes at once; split the request");
 	else if (!scan_end(&c->scan))
 		refuse_http(r, 400, "invalid request body: %s", c->scan.why);
-	else if (mount_write(&q->http->mount, &c->lines, r, "%s", path))
+	else if (cluster_put_condition(q, &c->lines) &&
+		 mount_write(&q->http->mount, &c->lines, r, "%s", path))
 		good = true;
 	else
 		reword(r, entry);

@@ -5,6 +5,7 @@ import { get, getText, topicPath } from "./api.js";
 import { browser } from "./browse.js";
 import { el, stay, table, update, user } from "./dom.js";
 import { count, span } from "./format.js";
+import { signOut } from "./login.js";
 import { tile } from "./overview.js";
 import { LIMITS, quotaList } from "./quotas.js";
 import { tabs } from "./tabs.js";
@@ -15,12 +16,6 @@ const TABS = { account: "Account", users: "Users", acls: "ACLs", quotas: "Quotas
 
 // Each view returns { controls, load, needs }. load() returns its content, and `needs` names the
 // permission that it requires.
-
-function signOut() {
-  sessionStorage.removeItem("token");
-  sessionStorage.removeItem("refresh");
-  location.reload();
-}
 
 function limitRow([key, { limit, used, delay_ms: delay }]) {
   const { label, format } = LIMITS[key];
@@ -80,6 +75,13 @@ async function auditTopic(signal) {
   return /^topicfs_audit_pending_records\{topic="([^"]+)"\}/m.exec(metrics)?.[1];
 }
 
+/* The metrics do not name an audit topic that the user may not see. */
+async function checkUnaudited(signal) {
+  for (const table of ["users", "acls", "quotas"])
+    if ((await get(table, signal))[table].length)
+      throw Object.assign(new Error("The audit topic is hidden."), { status: 403 });
+}
+
 function summarize(record) {
   const { uid, user: name, action, resource, details } = JSON.parse(record.value);
   const what = details?.entry
@@ -92,7 +94,10 @@ function auditView(page) {
   let name = null, records = null;
   const load = async () => {
     name ??= await auditTopic(page.signal);
-    if (!name) return el("p.empty", {}, "Auditing starts with the first user, ACL or quota.");
+    if (!name) {
+      await checkUnaudited(page.signal);
+      return el("p.empty", {}, "Auditing starts with the first user, ACL or quota.");
+    }
     const { partitions } = await get(topicPath(name), page.signal);
     records ??= browser(name, page,
       { summarize, example: 'value.action = "acl.change" and value.user = "anna"' });

@@ -1,6 +1,6 @@
 // The list of ACLs, and the dialog that adds or replaces rules.
 
-import { get, send } from "./api.js";
+import { changedError, get, send, sendChecked } from "./api.js";
 import { checkbox, confirmIfNeeded, confirmRemoval, field, openDialog, rowButton }
   from "./dialog.js";
 import { el, say, user } from "./dom.js";
@@ -113,11 +113,15 @@ export async function locksOut(added, removed, changed = null) {
 /* Adds the new rules before it removes the old one, so that a denial has no gap. */
 async function edit(page, old = null) {
   const form = ruleForm(old);
+  const check = async () => {
+    if (old && !(await get("acls")).acls.some((rule) => textOf(rule) === textOf(old)))
+      throw changedError("The ACL");
+  };
   const submit = async () => {
     const acls = form.read();
     const removed = !old || acls.some((rule) => textOf(rule) === textOf(old)) ? [] : [old];
     const change = async () => {
-      await send("POST", "acls", { acls });
+      await sendChecked(check, "POST", "acls", { acls });
       if (removed.length) await send("POST", "acls/delete", { acls: removed }).catch((error) => {
         throw new Error(`Added the new ACL, but removing the old one failed: ${error.message}`);
       });

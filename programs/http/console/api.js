@@ -93,7 +93,7 @@ function attempt(path, token, { signal, timeoutMs, isChange, read = (all) => all
 export async function checkLogin(token) {
   if (!/^[ -~]+$/.test(token))
     throw new Error("A token has only ASCII characters. For a password, also enter the user.");
-  await attempt("me", token, {});
+  return attempt("me", token, { read: (response) => response.json() });
 }
 
 /* The longest total wait for a change. After that the user may no longer expect it to happen. */
@@ -175,4 +175,30 @@ export function send(method, path, body, more = {}) {
     read: readJson,
     ...more,
   });
+}
+
+const CHECKS_MAX = 8;
+
+/* Like send(), after check(), which reads the current state and throws if the change would
+ * overwrite something that the user has not seen. The broker rejects the change if the cluster has
+ * changed since the check, which is then repeated. */
+export async function sendChecked(check, method, path, body) {
+  for (let cnt = 1; ; cnt++) {
+    // A broker of an older release has no revision.
+    const { revision } = await get("cluster/controller");
+    await check();
+    try {
+      return await send(method, revision ? `${path}?if_revision=${revision}` : path, body);
+    } catch (error) {
+      if (error.errno !== "ESTALE" || error.mayBeDone) throw error;
+      if (cnt === CHECKS_MAX)
+        throw new Error("The cluster keeps changing, so nothing was saved. Try again.");
+    }
+  }
+}
+
+/* The error of a check. what is the subject of a sentence. */
+export function changedError(what) {
+  return new Error(`${what} has changed meanwhile, so nothing was saved. Close this dialog, and `
+    + "look at it again.");
 }

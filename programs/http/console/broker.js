@@ -9,8 +9,9 @@ import { topicLink } from "./topics.js";
 
 const ROWS_MAX = 500;
 
-function role(p, id) {
+function role(p, { id, state }) {
   if (p.state) return el("span.state.bad", {}, p.state);
+  if (state !== "up") return el("span.state.bad", {}, state);
   if (!p.isr.includes(id)) return el("span.state.bad", {}, "out of sync");
   return el("span.state.good", {}, p.leader === id ? "leader" : "follower");
 }
@@ -52,7 +53,7 @@ export async function broker(page, name) {
           ...canMove ? ["Action"] : []], found.slice(0, ROWS_MAX).map((p) => el("tr", {},
           el("th", { scope: "row" },
             el("a", { href: `${topicLink(p.topic)}/partitions` }, `${p.topic} ${p.partition}`)),
-          el("td", {}, role(p, id)), el("td", {}, p.replicas.join(", ")),
+          el("td", {}, role(p, self)), el("td", {}, p.replicas.join(", ")),
           el("td.number", {}, bytes(p.size < 0 ? null : p.size)),
           canMove && el("td", {}, moveButton(p, cluster.brokers, page,
             moving.has(`${p.topic}/${p.partition}`))))),

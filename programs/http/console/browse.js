@@ -4,11 +4,14 @@ import { el, say } from "./dom.js";
 import { exportResult } from "./export.js";
 import { count, plural } from "./format.js";
 import { recordRow } from "./record.js";
+import { limitLiveTabs, LIVE_TABS_MAX } from "./records.js";
 import { search } from "./search.js";
 import { remember, searchForm } from "./searchform.js";
 
 const PAGE = 50;
 const ROWS_MAX = 500;
+/* The most rows that a link from a position restores. */
+const LINK_ROWS_MAX = 10000;
 /* How many of the newest records a search scans at first. Each further step scans ten times as
  * many. */
 const SEARCH_BACK = 10000;
@@ -55,59 +58,58 @@ function isSearch(what) {
   return Boolean(what.find || what.filter);
 }
 
-function summary({ found, seen, isIndexed }, what, isNewest) {
+function summary({ found, seen, isIndexed, isLost }, what, isNewest) {
   const source = isIndexed ? " in the key index" : seen >= 0 ? ` in ${count(seen)} scanned` : "";
   return plural(found, "record") + (isSearch(what) ? ` found${source}` : "")
-    + (isNewest && found > ROWS_MAX ? `; showing the newest ${ROWS_MAX}` : "");
+    + (isNewest && found > ROWS_MAX ? `; showing the newest ${ROWS_MAX}` : "")
+    + (isLost ? "; some records of the range have been deleted" : "");
 }
 
 // ---- Display modes. view comes from browser(), and what is the query ----
 
-/* Shows the newest records first. back is the number of offsets to scan. To continue a search that
+/* Shows the newest records first. back is the number of records to scan. To continue a search that
  * was stopped, news is its last report and newest has its matches. */
-async function showNewest(view, what, back, news = undefined, newest = []) {
-  const isResumed = Boolean(news), max = isSearch(what) ? ROWS_MAX : what.rowCnt;
-  view.remember(what, isSearch(what) ? { back } : { rows: max > PAGE && max });
+async function showNewest(view, what, back, news = null, newest = []) {
+  const max = isSearch(what) ? ROWS_MAX : what.rowCnt;
+  // The link to a topic's first page always shows its newest records.
+  const remember = (range) => view.remember(what,
+    isSearch(what) ? { back } : { rows: max > PAGE && max }, max > PAGE && range);
+  remember(news?.range ?? (!what.isExtended && what.range));
   view.back = back;
   view.resume = (signal) => showNewest(view, { ...what, signal }, back, news, newest);
   for await (news of search(view.topic, { ...what, from: `-${back}` }, news)) {
-    view.offerScan(news.isIndexed);
-    newest = newest.concat(news.records);
-    // The partitions of a resumed stream take turns.
-    if (isResumed) newest.sort((a, b) => a.timestamp.localeCompare(b.timestamp));
-    newest = newest.slice(-max);
+    if (view.takeRange(news)) remember(news.range);
+    newest = newest.concat(news.records).slice(-max);
     if (isSearch(what) && news.records.length) view.list.replace(newest.toReversed(), what.find);
-    view.setStatus(`${summary(news, what, true)} …`,
-      news.seen / Math.min(back, view.total(what.partition)));
+    view.setStatus(`${summary(news, what, true)} …`, news.seen / news.range?.offsets);
   }
-  await view.isKnown;
-  what.signal.throwIfAborted();
-  const isAll = news.seen < back && (news.isIndexed || back >= view.total(what.partition));
+  const isAll = !news.range.hasOlder || (news.isIndexed && news.seen < back);
+  const further = { ...what, range: news.range, isExtended: true };
   // A compacted range has fewer records than offsets.
-  if (!isAll && !isSearch(what) && newest.length < max) return showNewest(view, what, back * 8);
+  if (!isAll && !isSearch(what) && newest.length < max && !news.isLost)
+    return showNewest(view, further, back * 8);
   view.list.replace(newest.toReversed(), what.find);
-  view.setStatus(summary(isSearch(what) ? news : { found: newest.length }, what, true));
+  view.setStatus(summary(isSearch(what) ? news : { ...news, found: newest.length }, what, true));
   if (newest.length === ROWS_MAX || (isAll && news.found <= max)) return undefined;
   const rowCnt = Math.min(2 * max, ROWS_MAX);
   return view.offerMore(isSearch(what) ? "Search further back" : "Show more", (signal) =>
-    showNewest(view, { ...what, rowCnt, signal }, isSearch(what) ? back * 10 : back * 2));
+    showNewest(view, { ...further, rowCnt, signal }, isSearch(what) ? back * 10 : back * 2));
 }
 
-/* Shows records from a position. news is the last report of the previous page. */
-async function showFrom(view, what, news = undefined) {
-  view.remember(what, {});
-  const isWhole = what.position === "earliest" && !what.to;
-  view.resume = (signal) => showFrom(view, { ...what, signal }, news);
-  const isMerged = what.partition === null && view.partitions.length !== 1;
-  for await (news of search(view.topic, { ...what, from: what.position, max: PAGE, isMerged },
-    news)) {
-    view.offerScan(news.isIndexed);
+/* Shows the first what.rowCnt matches from a position. news is the last report so far. */
+async function showFrom(view, what, news = null) {
+  const remember = (range) =>
+    view.remember(what, { rows: what.rowCnt > PAGE && what.rowCnt }, range);
+  const resume = (rowCnt) => (signal) => showFrom(view, { ...what, rowCnt, signal }, news);
+  remember(news?.range ?? what.range);
+  view.resume = resume(what.rowCnt);
+  for await (news of search(view.topic, { ...what, from: what.position, max: what.rowCnt }, news)) {
+    if (view.takeRange(news)) remember(news.range);
     view.list.append(news.records, what.find);
-    view.setStatus(`${summary(news, what, false)} …`,
-      isWhole ? news.seen / view.total(what.partition) : NaN);
+    view.setStatus(`${summary(news, what, false)} …`, news.seen / news.range?.offsets);
   }
   view.setStatus(summary(news, what, false));
-  if (!news.isEnd) view.offerMore("Show more", view.resume);
+  if (!news.isEnd) view.offerMore("Show more", resume(what.rowCnt + PAGE));
 }
 
 /* Shows the newest records and adds new ones as they arrive. It starts as far back as the previous
@@ -116,8 +118,13 @@ async function showLive(view, what) {
   const back = what.back || (isSearch(what) ? SEARCH_BACK : PAGE);
   view.remember(what, { live: 1, back: what.back });
   view.list.clear();
-  for await (const news of search(view.topic, { ...what, from: `-${back}`, isLive: true })) {
-    view.offerScan(news.isIndexed);
+  limitLiveTabs(what.signal, () => {
+    view.remember(what, { back: what.back });
+    view.stop(`Stopped, because ${LIVE_TABS_MAX} other tabs are following live.`);
+  });
+  for await (const news of search(view.topic,
+    { ...what, range: null, from: `-${back}`, isLive: true })) {
+    view.takeRange(news);
     view.list.prepend(news.records.reverse(), what.find);
     view.setStatus(`${summary(news, what, true)}; live`);
   }
@@ -143,7 +150,6 @@ function viewOf(topic, live, summarize, scan) {
     el("button.small", { type: "button", onclick: scan }, "Scan instead"));
   const list = listing(topic, summarize);
   let reading = new AbortController();
-  const { promise: isKnown, resolve: onKnown } = Promise.withResolvers();
   const idle = () => {
     running.hidden = true;
     // The button has stayed until now, so that it keeps the focus if it is offered again.
@@ -155,17 +161,20 @@ function viewOf(topic, live, summarize, scan) {
     topic,
     list,
     nodes: [el("div.status", {}, status, running), indexNote, list.node, more],
-    partitions: [],
-    isKnown, // resolves when there are partitions
     resume: null,
     back: 0, // the depth of the last scan of the newest records
-    setPartitions(partitions) {
-      view.partitions = partitions;
-      onKnown();
+    range: null, // the offsets of the current search
+    hasMissedTopic: false,
+    remember: (what, rest, range) => remember(what, { scan: what.isScan && 1, ...rest, ...range
+      && { first: range.first, end: range.end, older: range.hasOlder && 1,
+        indexed: range.isIndexed && 1 } }),
+    /* Returns whether the report has another range. */
+    takeRange({ range, isIndexed }) {
+      const isNew = range !== view.range;
+      view.range = range;
+      indexNote.hidden = !isIndexed;
+      return isNew && Boolean(range);
     },
-    remember: (what, rest) => remember(what, { scan: what.isScan && 1, ...rest }),
-    total: (partition) => view.partitions.filter((p) => (partition ?? p.partition) === p.partition)
-      .reduce((sum, p) => sum + p.end - p.start, 0),
     /* share is the part of the search that is done, if that is known. */
     setStatus(text, share = NaN) {
       status.className = "hint";
@@ -177,13 +186,10 @@ function viewOf(topic, live, summarize, scan) {
       Object.assign(more, { hidden: false, ariaDisabled: null, textContent: text,
         onclick: () => more.ariaDisabled === "true" || view.run(how) });
     },
-    offerScan(isIndexed) {
-      indexNote.hidden = !isIndexed;
-    },
-    stop() {
+    stop(text = "Stopped.") {
       reading.abort();
       idle();
-      view.setStatus(`Stopped. ${status.textContent.replace(/; live$| …$/, "")}`);
+      view.setStatus(`${text} ${status.textContent.replace(/; live$| …$/, "")}`);
       if (view.resume) view.offerMore("Continue", view.resume);
     },
     async run(how, isLive = false) {
@@ -194,7 +200,7 @@ function viewOf(topic, live, summarize, scan) {
       more.hidden = document.activeElement !== more;
       indexNote.hidden = true;
       running.hidden = isLive;
-      view.resume = null;
+      [view.resume, view.hasMissedTopic] = [null, false];
       live.setAttribute("aria-pressed", String(isLive));
       view.setStatus("Reading …");
       try {
@@ -203,9 +209,12 @@ function viewOf(topic, live, summarize, scan) {
         if (signal.aborted) return;
         view.setStatus(error.message);
         status.className = "hint bad";
+        view.hasMissedTopic = Boolean(error.isTopicMissing);
         if (view.resume && !(error.status < 500)) view.offerMore("Continue", view.resume);
       }
-      if (!signal.aborted) idle();
+      if (signal.aborted) return;
+      reading.abort();
+      idle();
     },
   };
   return view;
@@ -216,26 +225,35 @@ function numberIn(query, name, max) {
   return Math.min(Math.max(Math.floor(Number(query.get(name))) || 0, 0), max);
 }
 
-/* Returns node (the form and the records), reload(), onPublished() and setPartitions(partitions).
+function rangeIn(query) {
+  return query.has("first") && query.has("end") ? { first: query.get("first"),
+    end: query.get("end"), hasOlder: query.has("older"), isIndexed: query.has("indexed") } : null;
+}
+
+/* Returns node (the form and the records), reload(), onPublished(), setPartitions(partitions) and
+ * hasMissedTopic(), which says that the last read has found no topic.
  * example replaces the placeholder of the filter, and summarize is as for recordRow(). */
 export function browser(topic, page, { example, summarize } = {}) {
   const live = el("button", { type: "button", "aria-pressed": "false" }, "Follow live");
   const isLive = () => live.getAttribute("aria-pressed") === "true";
   const view = viewOf(topic, live, summarize, () => show(isLive(), { ...depth(), isScan: true }));
+  const linkNote = el("p.hint", { hidden: true },
+    "This link has the records from the time of its search. Click Show to include newer ones.");
   let what = null;
   const isShown = (other) => JSON.stringify(other.query) === JSON.stringify(what?.query);
   const depth = () => ({ back: what && isSearch(what) ? view.back : 0, isScan: what?.isScan });
   const show = (isFollowed, more = {}) => view.run(async (signal) => {
     if (isFollowed) form.clearRange();
     what = { ...form.read(), rowCnt: PAGE, ...more };
-    view.back = what.back ?? 0;
+    [view.back, view.range] = [what.back ?? 0, what.range ?? null];
+    linkNote.hidden = !what.range;
     await (isFollowed ? showLive : showNew)(view, { ...what, signal });
   }, isFollowed);
   const save = () => {
     try {
       const wanted = form.read(), wasShown = isShown(wanted);
       if (!wasShown) show(false);
-      exportResult(topic, what, wasShown ? view.list.shown() : null);
+      exportResult(topic, what, wasShown ? view.list.shown() : null, () => view.range);
     } catch (error) {
       say(error.message, true);
     }
@@ -249,17 +267,15 @@ export function browser(topic, page, { example, summarize } = {}) {
     view.remember(what, { back: what.back });
     return view.stop();
   };
-  page.signal.addEventListener("abort", view.stop);
-  show(page.query.has("live"), { isScan: page.query.has("scan"),
+  page.signal.addEventListener("abort", () => view.stop());
+  show(page.query.has("live"), { isScan: page.query.has("scan"), range: rangeIn(page.query),
     back: numberIn(page.query, "back", Number.MAX_SAFE_INTEGER),
-    rowCnt: numberIn(page.query, "rows", ROWS_MAX) || PAGE });
+    rowCnt: numberIn(page.query, "rows", form.isNewest() ? ROWS_MAX : LINK_ROWS_MAX) || PAGE });
   return {
-    node: el("div", {}, form.node, view.nodes),
+    node: el("div", {}, form.node, linkNote, view.nodes),
     reload: () => show(isLive()),
     onPublished: () => isLive() || show(false, depth()),
-    setPartitions(partitions) {
-      view.setPartitions(partitions);
-      form.setPartitions(partitions.length);
-    },
+    hasMissedTopic: () => view.hasMissedTopic,
+    setPartitions: (partitions) => form.setPartitions(partitions.length),
   };
 }

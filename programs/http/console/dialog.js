@@ -30,9 +30,10 @@ export function openDialog(title, parts, action, submit, isDangerous = false, ca
   if ([...document.querySelectorAll("dialog[open] > h2")].some((h) => h.textContent === title))
     return Promise.resolve(false);
   return new Promise((resolve) => {
-    const problem = el("p.bad", { role: "alert" });
+    const problem = el("p.bad.outcome", { role: "alert" });
     const button = el(isDangerous ? "button.danger" : "button.main", { type: "submit" }, action);
-    const cancel = el("button", { type: "button", onclick: () => dialog.close("") }, "Cancel");
+    const cancel = el("button", { type: "button", onclick: () => dialog.close("") },
+      action.startsWith("Cancel") ? "Back" : "Cancel");
     const setBusy = (isBusy) => {
       button.disabled = isBusy;
       cancel.disabled = isBusy && !canStop;

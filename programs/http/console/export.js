@@ -56,8 +56,8 @@ function download(file, name) {
 }
 
 /* `what` holds the query of the form. `shown` has the records in the table, or is null if they are
- * from another query. */
-export async function exportResult(topic, what, shown) {
+ * from another query. rangeOf() returns the range of the table, if it has one. */
+export async function exportResult(topic, what, shown, rangeOf) {
   const scope = el("select", {},
     shown && el("option", { value: "shown" }, `The ${plural(shown.length, "record")} shown`),
     el("option", { value: "all" }, `All matches in the ${what.position ? "range" : "topic"}`));
@@ -68,7 +68,8 @@ export async function exportResult(topic, what, shown) {
   await openDialog(`Export from ${topic}`,
     [field("Records", scope), field("Format", format), progress], "Download", async () => {
       const reports = scope.value === "shown" ? [{ records: shown, seen: shown.length }]
-        : search(topic, { ...what, from: what.position ?? "earliest", signal: stop.signal });
+        : search(topic, { ...what, from: what.position ?? "earliest", range: rangeOf(),
+          isExtended: what.position === null, signal: stop.signal });
       const suffix = format.value, { file, cnt } = await build(FORMATS[suffix], reports, progress);
       download(file, `${topic}.${suffix}`);
       say(`Exported ${plural(cnt, "record")}.`);

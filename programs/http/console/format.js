@@ -46,6 +46,11 @@ export function time(when) {
     + `.${padded(t.getMilliseconds(), 3)}`;
 }
 
+/* The name of the time zone in which times are shown and entered. */
+export function zone() {
+  return new Intl.DateTimeFormat().resolvedOptions().timeZone;
+}
+
 export function clock(when) {
   return time(when).slice(11, 19);
 }

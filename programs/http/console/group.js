@@ -1,14 +1,14 @@
 // The page of one consumer group: assignments, lag and dead letters.
 
-import { get, groupPath, send } from "./api.js";
+import { changedError, get, groupPath, send } from "./api.js";
 import { chart } from "./chart.js";
-import { field, openDialog } from "./dialog.js";
+import { confirmIfNeeded, field, openDialog } from "./dialog.js";
 import { el, say, stay, table, user } from "./dom.js";
-import { count, plural, span, time } from "./format.js";
-import { groupLink, problemLabel, stateView } from "./groups.js";
+import { count, plural, span, time, zone } from "./format.js";
+import { groupLink, problemLabel, stateView, trendOf } from "./groups.js";
 import { letters } from "./letters.js";
 import { tile } from "./overview.js";
-import { addLag, lagPoints, onSample } from "./samples.js";
+import { addLag, lagPoints, lagTrends, onSample } from "./samples.js";
 import { tabs } from "./tabs.js";
 import { topicLink } from "./topics.js";
 
@@ -30,7 +30,7 @@ function lagLines(group) {
 }
 
 const QUEUE_COLUMNS = { available: "Available", leased: "Leased", delayed: "Delayed",
-  blocked: "Blocked", dead_lettered: "Dead letters" };
+  blocked: "Blocked", dead_lettered: "Ever dead-lettered" };
 
 function ageCell(row) {
   return el("td.number", {}, row.age_ms ? span(row.age_ms) : "");
@@ -106,12 +106,13 @@ function when(ms) {
 }
 
 function members(group) {
-  return table("Members", ["Member", "Client", "Process or address", "Last read", "Last commit",
-    group.queue ? "Leases" : "Assignment"],
+  return table("Members", ["Member", "Client", "Process or address",
+    group.members.some((one) => one.last_heartbeat) ? "Last read or heartbeat" : "Last read",
+    "Last commit", group.queue ? "Leases" : "Assignment"],
   group.members.map((member) => el("tr", {},
     el("th", { scope: "row" }, user(member.member_id)),
     el("td", {}, user(member.client_id)), el("td", {}, place(member)),
-    when(member.last_read), when(member.last_commit),
+    when(member.last_read ?? member.last_heartbeat), when(member.last_commit),
     el("td", {}, member.leases ? leasesView(member)
       : Object.entries(member.assignment).map(([topic, held]) =>
         el("div", {}, `${topic} ${held.join(", ")}`))))),
@@ -129,10 +130,12 @@ function problemView({ name, cause }) {
   return el("p", {}, el("span.state.bad", {}, `${problemLabel(name)}:`), " ", user(cause));
 }
 
-function lagTile(rows) {
+function lagTile({ group_id: name, lag: rows }) {
   const age = rows.reduce((top, row) => Math.max(top, row.age_ms ?? 0), 0);
-  return tile("Lag", count(rows.reduce((sum, row) => sum + (row.lag ?? 0), 0)),
-    plural(rows.length, "partition") + (age ? `, ${span(age)} old` : ""));
+  const lag = rows.reduce((sum, row) => sum + (row.lag ?? 0), 0);
+  return tile("Lag", `${rows.some((row) => row.state) ? "at least " : ""}${count(lag)}`,
+    [plural(rows.length, "partition"), age && `${span(age)} old`,
+      trendOf(lag, lagTrends().get(name))].filter(Boolean).join(", "));
 }
 
 /* Describes the effect of a reset on these rows of the lag. */
@@ -155,7 +158,7 @@ async function resetOffsets(group, page) {
     .map(([value, text]) => el("option", { value }, text)));
   const offset = el("input", { type: "number", min: 0, required: true });
   const moment = el("input", { type: "datetime-local", step: 1, required: true });
-  const parts = { offset: field("Offset", offset), time: field("Time", moment) };
+  const parts = { offset: field("Offset", offset), time: field("Time", moment, `In the time zone ${zone()}.`) };
   to.onchange = () => {
     for (const [name, control] of [["offset", offset], ["time", moment]]) {
       parts[name].hidden = to.value !== name;
@@ -170,21 +173,32 @@ async function resetOffsets(group, page) {
   topic.onchange();
   const seek = (number, position) => send("POST", `${groupPath(group.group_id)}/seek`,
     { topic: topic.value, partition: number, position });
+  const committed = (rows) => String(chosen().map(({ topic: name, partition: number }) =>
+    rows.find((row) => row.topic === name && row.partition === number)?.committed));
   const reset = async () => {
+    if (committed((await get(groupPath(group.group_id))).lag) !== committed(group.lag))
+      throw changedError("The group's position");
     // Records that arrived after the dialog has counted the others must not be skipped.
     if (to.value === "latest" && chosen().length && chosen().every((row) => (row.end ?? -1) >= 0)) {
       for (const row of chosen()) await seek(row.partition, String(row.end));
       return;
     }
     await seek(partition.value === "" ? null : Number(partition.value),
-      to.value === "offset" ? offset.value
+      to.value === "offset" ? String(offset.valueAsNumber)
         : to.value === "time" ? new Date(moment.value).toISOString() : to.value);
+  };
+  const submit = async () => {
+    const warnings = to.value === "time" && new Date(moment.value) > Date.now()
+      ? [`${time(moment.value).slice(0, 19)} in ${zone()} is in the future, so the group skips `
+        + "every record that it has not read."] : [];
+    if (!await confirmIfNeeded("Skip the whole backlog?", warnings, "Reset anyway", reset))
+      throw new Error("Nothing was changed.");
   };
   const isDone = await openDialog("Reset offsets", [
     field("Topic", topic), field("Partition", partition), field("Reset to", to),
     parts.offset, parts.time, effect,
     group.group_id.endsWith(".redrive") && el("p", {}, "The next redrive starts at this position."),
-  ], "Reset", reset, true);
+  ], "Reset", submit, true);
   if (!isDone) return;
   say("Offsets reset.");
   page.refresh();
@@ -227,7 +241,7 @@ export async function group(page, name, tab = "lag") {
   const draw = () => lag.draw(lagLines(name));
   onSample(draw, page.signal);
   draw();
-  const dead = tab === "letters" ? letters(page) : null;
+  const dead = tab === "letters" ? letters(page, name) : null;
   return async () => {
     const details = await get(groupPath(name), page.signal);
     addLag(name, details.lag);
@@ -250,7 +264,7 @@ export async function group(page, name, tab = "lag") {
         tile("State", stateView(details.state, problems.map((problem) => problem.name)),
           `${problems.length ? `${details.state}, ` : ""}generation ${details.generation}`),
         tile("Members", count(details.members.length)),
-        lagTile(details.lag),
+        lagTile(details),
         details.queue && queueTiles(details.queue)),
       tabs(groupLink(name), tab, { lag: "Lag and members", letters: "Dead letters" }),
       dead ? stay(dead.node) : [

@@ -34,17 +34,18 @@ export function keyBrowser(topic, page) {
     placeholder: "All keys", autocomplete: "off", autocapitalize: "off" });
   const status = el("p.hint", { role: "status" }), list = el("div");
   const more = el("button.further", { type: "button", hidden: true }, "Show more");
-  let reading = new AbortController();
+  let reading = new AbortController(), shownPrefix = "";
 
   async function show(start, after = null, earlier = []) {
     reading.abort();
+    shownPrefix = start;
     reading = new AbortController();
     const signal = AbortSignal.any([page.signal, reading.signal]);
     update(status, "Reading …");
     try {
       const { records, next } = await readPage(topic, start, after, signal);
       const rows = [...earlier, ...records.map((record) =>
-        recordRow(record, { cells: [el("td", {}, historyLink(topic, record))] }))];
+        recordRow(record, { cells: [el("td.actions", {}, historyLink(topic, record))] }))];
       update(list, table(`Keys of ${topic}`, ["Record", "Time", "Key", "Value", "History"],
         rows.map((row) => row.map(stay)), "No key with this prefix has a value."));
       update(status, `${next === null ? "" : "The first "}${plural(rows.length, "key")}, as of `
@@ -59,7 +60,7 @@ export function keyBrowser(topic, page) {
   }
 
   show(prefix.value);
-  return { node: el("div", {}, el("form.filters", {
+  return { reload: () => show(shownPrefix), node: el("div", {}, el("form.filters", {
     onsubmit: (event) => {
       event.preventDefault();
       history.replaceState(null, "",

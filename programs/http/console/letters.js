@@ -49,7 +49,7 @@ function merged(list, found, status) {
 function rowsOf(letter, state) {
   const [from, partition, offset] = ["topic", "partition", "offset"].map((n) => header(letter, n));
   const cells = [el("td.wide", {}, el("bdi", {}, header(letter, "reason"))),
-    el("td.mono", {}, `${from} ${partition}:${offset}`), el("td", {}, state)];
+    el("td.mono", {}, `${from} ${partition}:${offset}`), el("td.letter", {}, el("div", {}, state))];
   // Update only the last cells, so that an expanded row stays expanded.
   if (letter.row) update(letter.row[0], [...letter.row[0].childNodes].slice(0, 4), cells);
   else letter.row = recordRow(letter, { cells });
@@ -68,8 +68,8 @@ async function replacements(list) {
 }
 
 /* Returns the node to display, and look(topic), which loads that dead-letter topic. */
-export function letters(page) {
-  const node = el("div"), NONE = { state: "none", partitions: [] };
+export function letters(page, group) {
+  const node = el("div.letters"), NONE = { state: "none", partitions: [] };
   let topic = null, list = [], status = NONE, listedFor = null, timer = null, instance = null;
   let isAsking = false, isDenied = false, isLooking = false, commandCnt = 0;
 
@@ -90,7 +90,7 @@ export function letters(page) {
       await confirmIfNeeded("Replace newer values?", await replacements(chosen), "Redrive anyway",
         () => ask(method, body));
     } catch (error) {
-      say(error.message, true);
+      say(`Redrive of ${topic}: ${error.message}`, true);
     }
     isAsking = false;
     commandCnt++;
@@ -115,12 +115,12 @@ export function letters(page) {
       el("div.head", {}, el("p.hint", {}, summary,
         "Dead-letter topic: ", el("a", { href: topicLink(topic) }, topic), "."),
       button("button", "Redrive all", isBusy || !pending.length, "POST", {}, pending)),
-      // Cancel has its own place, so that the second click of a double click cannot hit it.
-      el("p", {}, el(["failed", "waiting"].includes(status.state) ? "span.bad" : "span",
-        { role: "status" }, describe(status)), " ",
+      el("p.redrive", {}, el(["failed", "waiting"].includes(status.state) ? "span.bad" : "span",
+        { role: "status", tabindex: 0 }, describe(status)),
       isActive(status) && button("button.small", "Cancel redrive", isAsking, "DELETE")),
       table("Dead letters", ["Record", "Time", "Key", "Value", "Reason", "Source", "Status"],
-        list.toReversed().map((letter) => rowsOf(letter, stateOf(letter))), "No dead letters."));
+        // The oldest come first, so that a new dead letter moves no row.
+        list.map((letter) => rowsOf(letter, stateOf(letter))), "No dead letters."));
   }
 
   async function read(signal) {
@@ -143,6 +143,11 @@ export function letters(page) {
 
   async function look(name) {
     if (isDenied || isLooking) return;
+    if (!name) {
+      update(node, el("p.empty", {}, `The group has no dead-letter topic, because ${group}.dlq is `
+        + "not a valid topic name. Name a topic in the group's setting dlq."));
+      return;
+    }
     if (name !== topic) [topic, list, status, listedFor] = [name, [], NONE, null];
     clearTimeout(timer);
     isLooking = true;

@@ -11,20 +11,27 @@ import { lagOf, linkLink, linkPath, noteLag, reasonOf, seconds, severity, stateO
 import { linkTable, progress, progressBar } from "./linktables.js";
 import { tile } from "./overview.js";
 import { gaugePoints } from "./samples.js";
-import { confirmChanges, settingsForm, topicWarnings } from "./settings.js";
+import { saveSettings, settingsForm, topicWarnings } from "./settings.js";
 import { tabs } from "./tabs.js";
 
 const TABS = { topics: "Topics", partitions: "Partitions", report: "Report", settings: "Settings" };
 const TOPIC_PREFIX = "topic.";
 
-async function remove(name) {
+async function remove(page, name) {
   const isDeleted = await openDialog(`Delete ${name}?`, [
     el("p", {}, "This deletes the link and its settings. It deletes no records. You must promote "
       + "or delete its mirrors first."),
   ], "Delete link", () => send("DELETE", linkPath(name)), true);
   if (!isDeleted) return;
   say(`Deleted link ${name}.`);
+  page.hasEdits = () => false;
   location.hash = "#/links";
+}
+
+function lagNoteOf({ lag, lag_seconds: behind, states }) {
+  if (states.paused) return "a paused mirror does not see its source";
+  if (behind === null) return null;
+  return lag === null ? `may lack the last ${seconds(behind)}` : `${seconds(behind)} behind`;
 }
 
 function tiles(status) {
@@ -34,9 +41,8 @@ function tiles(status) {
     tile("State", stateOf(status), status.command && `running ${status.command}`),
     tile("Topics", count(status.num_topics), plural(status.num_partitions, "partition")
       + (troubled ? `, ${plural(troubled, "problem")}` : ""), troubled > 0),
-    tile("Lag", lagOf(status), status.states.paused ? "a paused mirror does not see its source"
-      : status.lag_seconds === null ? null : `${seconds(status.lag_seconds)} behind`),
-    copied && !status.states.paused && tile("Copied", progressBar(copied, "Copied"),
+    tile("Lag", lagOf(status), lagNoteOf(status)),
+    copied && tile("Copied", progressBar(copied, "Copied"),
       `${count(copied.done)} of ${plural(copied.total, "offset")}`),
     status.offsets_age_seconds !== null
       && tile("Group offsets", seconds(status.offsets_age_seconds), "since the last sync"));
@@ -56,25 +62,25 @@ function warnings(before, changes) {
       ": The matching mirrors delete the records that the source has deleted."]] : [])];
 }
 
-async function addTopicSetting(known, load, save) {
+async function addTopicSetting(path, known, seen) {
   const name = el("select", {}, known.map((setting) => el("option", {}, setting.name)));
   const value = el("input", { required: true, autocomplete: "off", spellcheck: "false" });
   return openDialog("Add a setting for the mirrors", [
     field("Setting", name), field("Value", value, "It replaces the value of the source's topics."),
   ], "Add setting", async () => {
     const changes = { [name.value]: value.value.trim() };
-    if (!await confirmChanges(warnings((await load()).config, changes), () => save(changes)))
+    if (!await saveSettings(path, changes, seen, warnings))
       throw new Error("The setting was not added.");
   });
 }
 
 function settingsView(page, name) {
   const load = () => get(linkPath(name));
-  const save = (config) => send("PATCH", linkPath(name), { config });
-  let node = null, form = null;
+  let node = null, form = null, seen = null;
   return async () => {
     if (node) {
-      form.setConfig((await load()).config);
+      seen = (await load()).config;
+      form.setConfig(seen);
       return stay(node);
     }
     const [{ config }, own, topic] = await Promise.all([load(),
@@ -85,11 +91,12 @@ function settingsView(page, name) {
     const ordered = Object.fromEntries(known.filter((setting) => setting.name in config)
       .map((setting) => [setting.name, config[setting.name]]));
     const add = async () => {
-      if (!await addTopicSetting(forMirrors, load, save)) return;
+      if (!await addTopicSetting(linkPath(name), forMirrors, seen)) return;
       node = null;
       page.refresh();
     };
-    form = settingsForm(page, { ...ordered, ...config }, known, load, save, warnings);
+    seen = config;
+    form = settingsForm(page, linkPath(name), { ...ordered, ...config }, known, warnings);
     node = el("div", {},
       el("div.commands", {},
         el("button", { type: "button", onclick: add }, "Add a setting for the mirrors")),
@@ -129,13 +136,14 @@ export async function link(page, name, tab = "topics") {
     noteLag(status);
     return [
       el("div.head", {}, el("h1", {}, name),
-        el("button.danger", { type: "button", onclick: () => remove(name) }, "Delete")),
+        el("button.danger", { type: "button", onclick: () => remove(page, name) }, "Delete")),
+      // The commands come first, so that their results do not move them.
+      commandButtons(page, status, topic),
       // These two are always there, so that the nodes after them keep their place and the focus.
       el("p.hint", { hidden: !status.source }, "Source cluster ", user(status.source ?? "")),
       el(status.state === "failing" ? "p.reason.bad" : "p.reason", { hidden: !reasonOf(status) },
         user(reasonOf(status))),
       tiles(status),
-      commandButtons(page, status, topic),
       tabs(linkLink(name), tab, TABS),
       await view(status.partitions),
     ];

@@ -1,7 +1,7 @@
 // The commands of a link, with their dialogs. A command can take minutes, so its dialog closes at
 // once, and a notification reports the result.
 
-import { send } from "./api.js";
+import { get, send } from "./api.js";
 import { checkbox, field, openDialog } from "./dialog.js";
 import { el, say } from "./dom.js";
 import { plural } from "./format.js";
@@ -37,6 +37,38 @@ const TIMEOUT_MS = 3600000;
 /* "LINK" while a command of this tab runs, and "LINK/cancel" while it is being canceled. */
 const running = new Set();
 
+function post(name, body) {
+  return send("POST", `${linkPath(name)}/commands`, body, { timeoutMs: TIMEOUT_MS });
+}
+
+/* The link and each of its topics are paused separately. Returns what has changed. */
+async function pauseOrResume(name, { command, topics }) {
+  const { state, partitions } = await get(`${linkPath(name)}/status`);
+  const isPause = command === "pause", verb = isPause ? "Paused" : "Resumed";
+  const changed = new Set(partitions.filter((p) => p.partition !== null
+    && (!topics || topics.includes(p.topic)) && (p.state === "paused") !== isPause
+    && !["promoted", "failed-over", "split"].includes(p.state)).map((p) => p.topic));
+  if (!topics && !isPause) await post(name, { command, topics: "all" });
+  await post(name, { command, topics });
+  if (topics && state === "paused")
+    return `${verb} ${topics.join(", ")}, but nothing is copied until you resume all topics, `
+      + `because link ${name} is paused.`;
+  if (!topics && (state === "paused") !== isPause)
+    return `${verb} link ${name} with all its topics.`;
+  return changed.size ? `${verb} ${plural(changed.size, "topic")} of link ${name}.`
+    : `Nothing has changed on link ${name}, because the topics were ${isPause ? "already" : "not"} `
+      + "paused.";
+}
+
+/* Returns the broker's account of the command. */
+async function execute(name, body) {
+  if (["pause", "resume"].includes(body.command)) return pauseOrResume(name, body);
+  const { report } = await post(name, body);
+  const reason = JSON.parse(/^command=.* reason=(".*")$/m.exec(report)?.[1] ?? '""');
+  return `${body.command === "verify" ? "Started" : "Finished"} ${body.command} on link ${name}`
+    + `${reason && `: ${reason}`}.`;
+}
+
 async function run(page, name, body) {
   const key = body.command === "cancel" ? `${name}/cancel` : name;
   if (running.has(key)) return;
@@ -46,9 +78,7 @@ async function run(page, name, body) {
   // Show the running command, and the button that cancels it.
   const timer = setTimeout(page.refresh, 500);
   try {
-    await send("POST", `${linkPath(name)}/commands`, body, { timeoutMs: TIMEOUT_MS });
-    const verb = body.command === "verify" ? "Started" : "Finished";
-    say(`${verb} ${body.command} on link ${name}.`);
+    say(await execute(name, body));
     if (REPORTING.includes(body.command) && !page.signal.aborted)
       location.hash = `${linkLink(name)}/report`;
   } catch (error) {
@@ -59,9 +89,11 @@ async function run(page, name, body) {
   page.refresh();
 }
 
-function lagNote({ lag, lag_seconds: behind, states }) {
-  return el("p", {}, lag === null || states.paused ? "It is unknown how many records are missing."
-    : `The link's last known lag is ${plural(lag, "record")} (${seconds(behind)}).`);
+function lagNote({ lag, lag_seconds: behind }) {
+  if (lag !== null)
+    return el("p", {}, `The link's lag is ${plural(lag, "record")} (${seconds(behind)}).`);
+  return el("p", {}, "It is unknown how many records are missing.",
+    behind !== null && ` The mirrors may lack the last ${seconds(behind)}.`);
 }
 
 async function runForTopics(page, status, command, selected) {
@@ -98,7 +130,9 @@ export function commandButtons(page, status, selected) {
   const plain = (what, label, command, key) =>
     button(what, label, () => run(page, status.link, { command }), key);
   return el("div.commands", { role: "group", "aria-label": "Commands" },
-    status.state === "new" && plain("button.main", "Start", "start"),
+    // It stays, so that the other buttons keep their places.
+    status.state === "new" ? plain("button.main", "Start", "start")
+      : el("button", { type: "button", disabled: true }, "Start"),
     plain("button", "Check", "check"),
     button("button", "Import ACLs", () => importAcls(page, status.link)),
     Object.entries(FOR_TOPICS).map(([command, { label, isDangerous }]) =>

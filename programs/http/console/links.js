@@ -40,10 +40,9 @@ export function reasonOf(link) {
     ? "The link copies nothing, because it has found no topic that matches its setting topics." : "");
 }
 
-/** The total lag. It lacks the paused partitions, whose lag is unknown. */
-export function lagOf({ lag, states }) {
-  if (!states.paused) return count(lag);
-  return lag ? `at least ${count(lag)}` : "unknown";
+/** The total lag, which is unknown while a partition is not fetching from the source. */
+export function lagOf({ lag, num_partitions: cnt }) {
+  return lag === null && cnt ? "unknown" : count(lag);
 }
 
 /** states maps each state to its number of partitions. The worst comes first. */

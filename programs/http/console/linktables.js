@@ -9,10 +9,10 @@ import { topicLink } from "./topics.js";
 const ROWS_MAX = 200;
 const WRITABLE = ["promoted", "failed-over", "split"];
 
-/** How many of the source's offsets the mirrors have, or null if no partition knows that. */
+/** How many of the source's offsets the mirrors have, or null unless every partition knows that. */
 export function progress(partitions) {
-  const known = partitions.filter((p) => !WRITABLE.includes(p.state)
-    && [p.start, p.end, p.source_end].every((n) => n != null));
+  const known = partitions.filter((p) => !WRITABLE.includes(p.state) && p.partition !== null);
+  if (known.some((p) => [p.start, p.end, p.source_end].includes(null))) return null;
   const sum = (of) => known.reduce((all, p) => all + Math.max(of(p) - p.start, 0), 0);
   if (!known.length) return null;
   const done = sum((p) => Math.min(p.end, p.source_end)), total = sum((p) => p.source_end);
@@ -40,7 +40,7 @@ function byTopic(partitions) {
     for (const { state } of all) states[state] = (states[state] ?? 0) + 1;
     const worst = all.reduce((a, b) => (severity(b.state) > severity(a.state) ? b : a));
     return { topic, states, state: worst.state, reason: worst.reason, copied: progress(all),
-      lag: combine(all, "lag", (a, b) => a + b),
+      lag: all.some((p) => p.lag === null) ? null : combine(all, "lag", (a, b) => a + b),
       lag_seconds: combine(all, "lag_seconds", Math.max),
       fetch_age_seconds: combine(all, "fetch_age_seconds", Math.max) };
   });
@@ -50,8 +50,9 @@ const numbers = (...texts) => texts.map((text) => ({ text, isNumber: true }));
 const LAG_COLUMNS = numbers("Lag", "Time behind", "Since fetch");
 
 function lagCells(row) {
-  return [count(row.lag), seconds(row.lag_seconds), seconds(row.fetch_age_seconds)]
-    .map((text) => el("td.number", {}, text));
+  const isUnknown = row.lag === null && row.state !== "conflict";
+  return [isUnknown ? "unknown" : count(row.lag), seconds(row.lag_seconds),
+    seconds(row.fetch_age_seconds)].map((text) => el("td.number", {}, text));
 }
 
 function reason(row) {

@@ -2,15 +2,17 @@
 // and bookmarks work.
 
 import { access } from "./access.js";
-import { allowPrompt, checkLogin, onThrottled, onTokenWanted } from "./api.js";
+import { allowPrompt, get, onThrottled, onTokenWanted } from "./api.js";
 import { broker } from "./broker.js";
-import { closeDialogs, field, openDialog } from "./dialog.js";
+import { ignoreSecondClicks } from "./clicks.js";
+import { closeDialogs, openDialog } from "./dialog.js";
 import { el, say, update } from "./dom.js";
 import { span } from "./format.js";
 import { group } from "./group.js";
 import { groups } from "./groups.js";
 import { link } from "./link.js";
 import { links } from "./links.js";
+import { askForToken } from "./login.js";
 import { overview } from "./overview.js";
 import { startSampling } from "./samples.js";
 import { schemas, subject } from "./schemas.js";
@@ -18,7 +20,6 @@ import { topic } from "./topic.js";
 import { topics } from "./topics.js";
 import { transactions } from "./transactions.js";
 import { trash } from "./trash.js";
-import { beginSignIn, findProvider, finishSignIn, renewToken } from "./signin.js";
 
 const PAGES = [
   [/^$/, overview, ""],
@@ -112,7 +113,7 @@ function ageBanner(signal) {
 /* Renders the nodes that look() returns, and refreshes them until the user leaves the page. */
 async function keepShown(look, page) {
   const banner = ageBanner(page.signal);
-  let isThere = false, isDenied = false;
+  let isThere = false, isDenied = false, unreachable = null;
   for (let isFirst = true; !page.signal.aborted && !isDenied; isFirst = false) {
     let nodes = null, failure = null;
     const begin = performance.now();
@@ -121,10 +122,13 @@ async function keepShown(look, page) {
     const waiting = isFirst && setTimeout(() => page.signal.aborted
       || update(main, el("h1", {}, "Waiting for the server …")), SLOW_MS);
     try {
+      // Each failed request adds a line to the broker's errors, so wait for a quorum.
+      if (unreachable && !(await get("cluster/controller", page.signal)).id) throw unreachable;
       nodes = await look();
     } catch (error) {
       failure = error;
     }
+    unreachable = failure?.errno === "EHOSTUNREACH" ? failure : null;
     clearTimeout(waiting);
     if (page.signal.aborted) return;
     // Each denied request adds a line to the broker's errors, so do not repeat it.
@@ -138,6 +142,7 @@ async function keepShown(look, page) {
     }
     if (isFirst) {
       main.inert = false;
+      if (page.isOtherObject) scrollTo(0, 0);
       // Focus the heading, so that a screen reader announces the new page.
       const heading = main.querySelector("h1");
       heading.setAttribute("tabindex", "-1");
@@ -174,6 +179,8 @@ function pageFor(signal, query) {
 
 async function go() {
   closeDialogs();
+  // An error belongs to the page that it has appeared on.
+  document.querySelector("#said .bad")?.remove();
   leave.abort();
   leave = new AbortController();
   const { signal } = leave;
@@ -186,7 +193,10 @@ async function go() {
     else item.removeAttribute("aria-current");
   document.title = [...names.filter(Boolean).reverse(), section, "topicfs"].filter(Boolean)
     .join(" · ");
-  const page = current = pageFor(signal, query);
+  // Another tab of the same topic, group or link keeps the scroll position.
+  const object = show === access ? section : `${show.name}/${names[0]}`;
+  const isOtherObject = object !== current?.object || main.querySelector(".tabs") === null;
+  const page = current = { ...pageFor(signal, query), object, isOtherObject };
   await keepShown(await show(page, ...names), page);
 }
 
@@ -219,43 +229,14 @@ setTheme(localStorage.getItem("theme") ?? "auto");
 
 // ---- Startup ----
 
-let signInProblem = await finishSignIn().then(() => null, (error) => error.message);
-
-onTokenWanted(async (why, wasRejected) => {
-  const renewed = await renewToken(why);
-  if (renewed) return renewed;
-  const provider = await findProvider();
-  const problem = el("p.bad", { role: "alert" }, signInProblem ?? "");
-  signInProblem = null;
-  const onclick = () => beginSignIn(provider).catch((error) => {
-    problem.textContent = error.message;
-  });
-  const token = el("input", { type: "password", required: true, autocomplete: "off" });
-  const user = el("input", { type: "text", autocomplete: "username", autocapitalize: "off" });
-  let given = null;
-  const submit = async () => {
-    const bytes = new TextEncoder().encode(`${user.value.trim()}:${token.value}`);
-    given = user.value.trim() ? `Basic ${btoa(String.fromCharCode(...bytes))}` : token.value.trim();
-    await checkLogin(given).catch((error) => {
-      throw error.status === 401 ? new Error(`Cannot sign in: ${error.message}.`) : error;
-    });
-  };
-  const isGiven = await openDialog("Sign in", [
-    el("p.kept", {}, wasRejected ? `Your login is no longer valid: ${why}.`
-      : "This server requires a login."),
-    provider && el("p", {}, el("button.main", { type: "button", onclick }, "Use single sign-on")),
-    provider && problem,
-    field("User", user, "Not needed with a token."),
-    field("Token or password", token, "It is stored until you close this tab."),
-  ], "Continue", submit, false, true);
-  return isGiven ? given : null;
-});
+onTokenWanted(askForToken);
 onThrottled((why) => say(`Waiting: ${why}.`));
 // The fragment selects the page, so the skip link must move the focus without changing it.
 document.querySelector(".skip").onclick = (event) => {
   event.preventDefault();
   main.focus();
 };
+ignoreSecondClicks();
 startSampling();
 addEventListener("hashchange", onHashChange);
 addEventListener("beforeunload", (event) => current.hasEdits() && event.preventDefault());

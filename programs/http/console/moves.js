@@ -1,6 +1,6 @@
 // Partition moves: the table of operations in progress, and the dialog that starts a move.
 
-import { send, topicPath } from "./api.js";
+import { changedError, get, sendChecked, topicPath } from "./api.js";
 import { field, openDialog, rowButton } from "./dialog.js";
 import { el, say, table } from "./dom.js";
 import { bytes, count, plural } from "./format.js";
@@ -37,10 +37,20 @@ function obstacle(move, cluster, problems) {
   return problem && `Stalled: ${problem.detail}`;
 }
 
-async function cancel(page, { topic, partition }) {
+/* The replicas that the partition is moving to, or undefined. */
+async function targetOf({ topic, partition }) {
+  return (await get("cluster/operations")).operations
+    .find((one) => one.topic === topic && one.partition === partition)?.replicas;
+}
+
+async function cancel(page, operation) {
+  const { topic, partition, replicas } = operation;
+  const check = async () => {
+    if (String(await targetOf(operation)) !== String(replicas)) throw changedError("The move");
+  };
   if (!await openDialog(`Cancel the move of ${topic} ${partition}?`,
     el("p", {}, "The partition stays on its old brokers, and the new copies are deleted."),
-    "Cancel move", () => send("POST", `${topicPath(topic)}/reassignments`,
+    "Cancel move", () => sendChecked(check, "POST", `${topicPath(topic)}/reassignments`,
       { partition, cancel: true }), true)) return;
   say(`Canceled the move of ${topic} ${partition}.`);
   page.refresh();
@@ -78,6 +88,11 @@ async function move(p, brokers, page) {
   const selects = p.replicas.map((current) => el("select", {}, brokers.map(({ id, state }) =>
     el("option", { value: id, selected: id === current },
       `broker ${id}${state === "up" ? "" : ` (${state})`}`))));
+  const check = async () => {
+    if (await targetOf(p)
+      || String(partitionOf(p, await get("cluster"))?.replicas) !== String(p.replicas))
+      throw changedError("The placement of the partition");
+  };
   let isCopied = false;
   const isStarted = await openDialog(`Move ${p.topic} ${p.partition}`, [
     el("p", {}, "The partition stays available while its records are copied."),
@@ -87,7 +102,8 @@ async function move(p, brokers, page) {
     if (String(replicas) === String(p.replicas))
       throw new Error("The partition is already on these brokers.");
     isCopied = replicas.some((id) => !p.replicas.includes(id));
-    await send("POST", `${topicPath(p.topic)}/reassignments`, { partition: p.partition, replicas });
+    await sendChecked(check, "POST", `${topicPath(p.topic)}/reassignments`,
+      { partition: p.partition, replicas });
   });
   if (!isStarted) return;
   say(`${isCopied ? "Started to move" : "Reordered the replicas of"} ${p.topic} ${p.partition}.`);

@@ -24,7 +24,8 @@ async function encodingOf(subject) {
   return latest && latest.schemaType !== "JSON" ? latest : null;
 }
 
-export async function publish(topic, partitionCnt, subject) {
+/* Calls onSent() whenever a record may have been stored. */
+export async function publish(topic, partitionCnt, subject, onSent) {
   const schema = await encodingOf(subject);
   const key = el("input", { autocomplete: "off" });
   const value = el("textarea", { rows: 8, spellcheck: "false" });
@@ -47,8 +48,11 @@ export async function publish(topic, partitionCnt, subject) {
       value: isTombstone.checked ? null : value.value,
       headers: headersOf(headers.value),
       partition: partition.value === "" ? null : Number(partition.value),
+    }).catch((error) => {
+      if (error.mayBeDone) onSent();
+      throw error;
     });
+    onSent();
   });
   if (isDone) say(`Stored in partition ${stored.partition} at offset ${stored.offset}.`);
-  return isDone;
 }

@@ -1,6 +1,6 @@
 // The list of quotas, and the dialog that sets them.
 
-import { get, send } from "./api.js";
+import { changedError, get, sendChecked } from "./api.js";
 import { confirmRemoval, field, openDialog, rowButton } from "./dialog.js";
 import { el, say, user } from "./dom.js";
 import { bytes, count } from "./format.js";
@@ -37,6 +37,13 @@ async function exists(entity) {
   return quotas.some((quota) => keyOf(quota) === keyOf(entity));
 }
 
+/* Throws unless these limits of the quota still have their old values. */
+async function checkLimits(old, keys) {
+  const now = (await get("quotas")).quotas.find((quota) => textOf(quota) === textOf(old));
+  if (!now || keys.some((key) => now.limits[key] !== old.limits[key]))
+    throw changedError("The quota");
+}
+
 /* Creates a quota if old is null. Sends only the changed limits. */
 async function edit(page, old = null) {
   const names = Object.keys(ENTITY)
@@ -50,10 +57,13 @@ async function edit(page, old = null) {
     const entity = old ?? Object.fromEntries(names.filter(([, input]) => input.value.trim())
       .map(([key, input]) => [key, input.value.trim()])
       .map(([key, name]) => (name === "*" ? [`default_${key}`, true] : [key, name])));
-    // The same request would change an existing quota.
-    if (!old && await exists(entity))
-      throw new Error(`There is already a quota for ${textOf(entity)}. Edit that one.`);
-    await send("POST", "quotas", { ...entity, limits: Object.fromEntries(changed
+    const check = async () => {
+      if (old) await checkLimits(old, changed.map(([key]) => key));
+      // The same request would change an existing quota.
+      else if (await exists(entity))
+        throw new Error(`There is already a quota for ${textOf(entity)}. Edit that one.`);
+    };
+    await sendChecked(check, "POST", "quotas", { ...entity, limits: Object.fromEntries(changed
       .map(([key, input]) => [key, input.value ? Number(input.value) : null])) });
   };
   if (!await openDialog(old ? `Edit the quota for ${textOf(old)}` : "New quota", [
@@ -68,7 +78,8 @@ async function edit(page, old = null) {
 function remove(page, quota) {
   return confirmRemoval(page, "quota", `for ${textOf(quota)}`,
     "A less specific quota then applies, if there is one.",
-    () => send("POST", "quotas/delete", entityOf(quota)));
+    () => sendChecked(() => checkLimits(quota, Object.keys(LIMITS)), "POST", "quotas/delete",
+      entityOf(quota)));
 }
 
 function row(quota, page) {

@@ -78,21 +78,41 @@ async function* events(response) {
   }
 }
 
+/* A browser has six connections to a server for all its tabs, and a live stream keeps one. */
+export const LIVE_TABS_MAX = 4;
+
+/* Calls stop() if too many tabs begin to follow after this one, before the signal aborts. */
+export function limitLiveTabs(signal, stop) {
+  const channel = new BroadcastChannel("live"), id = Math.random(), newer = new Set();
+  const leave = () => channel.postMessage({ id, isLive: false });
+  channel.onmessage = ({ data }) => {
+    if (!data.isLive) newer.delete(data.id);
+    else if (newer.add(data.id).size >= LIVE_TABS_MAX) stop();
+  };
+  channel.postMessage({ id, isLive: true });
+  addEventListener("pagehide", leave, { signal });
+  signal.addEventListener("abort", () => {
+    leave();
+    channel.close();
+  });
+}
+
 /* Whether to continue after an error. If retention deleted unread records, the stream resumes after
  * them. */
 function isRecoverable(problem, isLive) {
   return problem.errno === "ESTALE" || (isLive && !(problem.status < 500));
 }
 
-/* Yields { text, id, instance, scanned, isEnd } for each event, and null if the stream is idle.
- * text is a record, or null for a progress report. scanned is the number of records that the server
- * has read since the previous event. `from` and `to` are positions (-50, earliest, a time), and
- * `after` is the last ID seen. If isLive is set, retries while the gateway or broker is down.
- * `key` selects one key of an indexed topic. Fails if the topic is no longer that `instance`. */
+/* Yields { text, id, instance, scanned, isEnd, range, isLost } for each event, and null if the
+ * stream is idle. text is a record, or null for other events. scanned is the number of records that
+ * the server has read since the previous event. range is the result of `pin`, and isLost says that
+ * retention has deleted records. `from` and `to` are positions (-50, earliest, a time), and `after`
+ * is the last ID seen. If isLive is set, retries while the gateway or broker is down. `key` selects
+ * one key of an indexed topic. Fails if the topic is no longer that `instance`. */
 export async function* follow(topic, { after, instance, signal, key, isLive = false, ...query }) {
   const path = topicPath(topic) + (key ? `/keys/${encodeURIComponent(key)}` : "");
   const where = new URLSearchParams(
-    Object.entries(query).filter(([, value]) => value !== null && value !== ""));
+    Object.entries(query).filter(([, value]) => value != null && value !== ""));
   for (;;) {
     const headers = { Accept: "text/event-stream", ...(after && { "Last-Event-ID": after }) };
     let response = null, counted = 0;
@@ -101,6 +121,8 @@ export async function* follow(topic, { after, instance, signal, key, isLive = fa
       if (instance) where.set("topic_instance", instance);
       response = await request(`${path}/messages?${where}`, { headers, signal });
     } catch (error) {
+      if (error.status === 404)
+        error.isTopicMissing = await get(topicPath(topic), signal).then(() => false, () => true);
       // After a 409, the same position would be rejected again.
       if (error.name === "AbortError" || error.status === 409 || !isRecoverable(error, isLive))
         throw error;
@@ -111,6 +133,14 @@ export async function* follow(topic, { after, instance, signal, key, isLive = fa
       } else if (event.event === "error") {
         const problem = JSON.parse(event.data.join("\n"));
         if (!isRecoverable(problem, isLive)) throw new Error(problem.detail);
+        yield { text: null, id: after, instance, scanned: 0, isLost: problem.errno === "ESTALE" };
+      } else if (event.event === "range") {
+        const { end_id: end, offsets, has_older: hasOlder } = JSON.parse(event.data[0]);
+        after = event.id;
+        where.delete("pin");
+        where.set("end_id", end);
+        yield { text: null, id: after, instance, scanned: 0,
+          range: { first: after, end, offsets, hasOlder } };
       } else if (event.data.length) {
         const text = event.event ? null : event.data.join("\n"), isEnd = event.event === "end";
         const total = text ? Number(event.scanned ?? counted + 1)

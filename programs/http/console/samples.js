@@ -24,7 +24,8 @@ const FAMILIES = {
 };
 const STATS = { records_out: "recordsOut", in_bytes: "bytesIn", out_bytes: "bytesOut" };
 const BUSIEST_MAX = 10;
-const PLAIN = /^topicfs_(disk_free_bytes|disk_reserve_bytes|groups_coordinated) (.*)$/;
+const PLAIN =
+  /^topicfs_(disk_free_bytes|disk_reserve_bytes|groups_coordinated|has_quorum) (.*)$/;
 
 /* A sample has a time, the totals, the disk gauges and `series`, which maps names such as
  * "recordsIn/orders" or "lag/billing/orders/0" to values. Topic and group names contain no '/'. */
@@ -38,6 +39,8 @@ let histogram = null;
 /* Groups that the user may not read. Each attempt would add a line to the broker's errors. */
 const denied = new Set();
 const heard = new EventTarget();
+/* Rises when a login ends, so that the responses to its last requests are dropped. */
+let login = 0;
 
 /* Returns the sample, and the groups whose lag another broker has. */
 function parse(text, topics, when) {
@@ -66,7 +69,8 @@ function parse(text, topics, when) {
     sample.series[[kind, ...names].join("/")] = Number(value);
     if (kind !== "lag") sample[kind] += Number(value);
   }
-  const isAll = sample.groups_coordinated >= groups.size;
+  // Without a quorum, each request for another broker's group would add a line to the errors.
+  const isAll = sample.groups_coordinated >= groups.size || sample.has_quorum === 0;
   return [sample, isAll ? [] : [...groups].filter((group) => !own.has(group) && !denied.has(group))];
 }
 
@@ -138,8 +142,8 @@ function add(sample) {
 
 /* The groups take turns if there is no time for all of them. */
 async function addOthers(groups) {
-  const signal = AbortSignal.timeout(OTHERS_MS);
-  for (let i = 0; i < groups.length && !signal.aborted; i++) {
+  const signal = AbortSignal.timeout(OTHERS_MS), begun = login;
+  for (let i = 0; i < groups.length && !signal.aborted && begun === login; i++) {
     const group = groups[turn++ % groups.length];
     try {
       addLag(group, (await get(`consumer-groups/${encodeURIComponent(group)}`, signal)).lag);
@@ -151,9 +155,11 @@ async function addOthers(groups) {
 }
 
 async function take() {
+  const begun = login;
   try {
     const [text, { topics }, { stats }] = await Promise.all([
       getText("/metrics"), get("topics"), get("cluster/stats")]);
+    if (begun !== login) return;
     const [sample, others] = parse(text, topics, Date.now());
     applyStats(sample, topics, stats);
     sample.publishP99 = publishP99(stats);
@@ -175,7 +181,7 @@ export function startSampling() {
   }
   addEventListener("pagehide", () => {
     try {
-      sessionStorage.setItem("samples", JSON.stringify(samples));
+      if (samples.length) sessionStorage.setItem("samples", JSON.stringify(samples));
     } catch {
       // The storage is full, so the charts will start empty.
     }
@@ -184,11 +190,18 @@ export function startSampling() {
   loop();
 }
 
+export function forgetSamples() {
+  login++;
+  [samples, partitions, disks, syncTimes, histogram] = [[], [], [], new Map(), null];
+  denied.clear();
+  sessionStorage.removeItem("samples");
+}
+
 /* Adds the lag from a group's page to the last sample if the sample lacks it. */
 export function addLag(group, rows) {
   const series = samples.at(-1)?.series ?? {};
   for (const { topic, partition, lag } of rows)
-    series[`lag/${group}/${topic}/${partition}`] ??= lag ?? 0;
+    if (lag !== null) series[`lag/${group}/${topic}/${partition}`] ??= lag;
 }
 
 /* Adds a value that a page has fetched to the last sample. It is kept for the hour. */
@@ -251,6 +264,33 @@ export function rateNow(name) {
   const [a, b] = samples.slice(-2);
   const grown = b && Date.now() - b.time < CURRENT_MS ? growth(a, b, name) : -1;
   return grown >= 0 ? (grown * 1000) / (b.time - a.time) : null;
+}
+
+/* Maps each group to the change of its total lag per second in the last minute. The change is 0 if
+ * the lag only fluctuates, and a group with too few samples is missing. */
+export function lagTrends() {
+  const totals = new Map(), trends = new Map();
+  for (const { time, series } of samples.slice(-KEPT_SHORT)) {
+    if (Date.now() - time > (KEPT_SHORT + 1) * EVERY_MS) continue;
+    for (const [name, value] of Object.entries(series)) {
+      const [kind, group] = name.split("/");
+      if (kind !== "lag") continue;
+      const points = totals.get(group) ?? totals.set(group, []).get(group);
+      if (points.at(-1)?.time !== time) points.push({ time, lag: 0, cnt: 0 });
+      points.at(-1).lag += value;
+      points.at(-1).cnt++;
+    }
+  }
+  for (const [group, all] of totals) {
+    const points = all.filter(({ cnt }) => cnt === all.at(-1).cnt), [first] = points;
+    if (points.length < 2) continue;
+    const lags = points.map(({ lag }) => lag), last = points.at(-1);
+    const [early, late] = [lags.slice(0, lags.length >> 1), lags.slice(-(lags.length >> 1))];
+    const isClear = Math.min(...late) > Math.max(...early)
+      || Math.max(...late) < Math.min(...early);
+    trends.set(group, isClear ? ((last.lag - first.lag) * 1000) / (last.time - first.time) : 0);
+  }
+  return trends;
 }
 
 /** The lag of a group: { "orders/0": points }. */

@@ -50,7 +50,7 @@ async function register(old = null) {
     old && linesOf(old).join("\n"));
   const uses = el("textarea", { rows: 2, spellcheck: "false" }, (old?.references ?? [])
     .map((one) => `${one.name} ${one.subject} ${one.version}`).join("\n"));
-  const verdict = el("div", { role: "status" });
+  const verdict = el("div.outcome", { role: "status" });
   const bodyOf = () => ({ schema: text.value, schemaType: type.value,
     references: uses.value.split("\n").filter((line) => line.trim()).map((line) => {
       const [, used, of, version] = /^\s*(\S+)\s+(.+?)\s+(\d+)\s*$/.exec(line) ?? [];
@@ -58,6 +58,9 @@ async function register(old = null) {
       return { name: used, subject: of, version: Number(version) };
     }) });
   const check = async () => {
+    // The broker checks this again.
+    if (!old && await get(`${subjectPath(name.value.trim())}/versions`).catch(() => null))
+      throw new Error("The subject already exists. To add a version, open its page.");
     const conflicts = await conflictsOf(name.value.trim(), bodyOf());
     update(verdict, !conflicts.length ? el("span.state.good", {}, "The subject accepts this schema.")
       : el("ul.warnings.bad", {}, conflicts.map((message) => el("li", {}, user(message)))));
@@ -75,7 +78,7 @@ async function register(old = null) {
   ], "Register", async () => {
     if (!await check()) throw new Error("The subject does not accept this schema.");
     const path = subjectPath(name.value.trim());
-    await send("POST", `${path}/versions`, bodyOf());
+    await send("POST", `${path}/versions${old ? "" : "?newSubject=true"}`, bodyOf());
     stored = await send("POST", path, bodyOf(), { isChange: false }).catch(() => null);
   })) return;
   say(stored ? `The schema is version ${stored.version} of ${stored.subject}.`

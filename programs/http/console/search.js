@@ -19,7 +19,8 @@ async function filterOf(topic, { find, where, filter, signal }) {
 /* Whether the topic's index can serve the search. A browser cannot put "." or ".." in a URL's path.
  * The index compares stored bytes, so it does not find a key that is shown decoded with a schema.
  * Only the newest record is checked for such a key, so the user can set isScan. */
-async function usesIndex(topic, { find, where, isScan, signal }) {
+async function usesIndex(topic, { find, where, isScan, signal }, range) {
+  if (range) return range.isIndexed;
   if (isScan) return false;
   if (where !== "key" || /^\.{0,2}$/.test(find) || encodeURIComponent(find).length > KEY_MAX)
     return false;
@@ -30,53 +31,52 @@ async function usesIndex(topic, { find, where, isScan, signal }) {
 }
 
 /* The parameters of follow() that select the records. */
-async function selectionOf(topic, what) {
+async function selectionOf(topic, what, range) {
   const { partition, find } = what, filter = await filterOf(topic, what);
-  if (!await usesIndex(topic, what)) return { partition, filter };
+  if (!await usesIndex(topic, what, range)) return { partition, filter };
   return { key: find,
     filter: partition === null ? filter : `${filter} and partition = ${partition}` };
 }
 
-/* Returns the start of a search's next page. A stream that resumes at an ID does not merge the
- * partitions by time, so it starts again at the time of the last match. That is not after any
- * partition's next record, and `next` says which records to skip. */
-function continuation({ from, isMerged }, selection, { after, time }) {
-  if (!isMerged || selection.key || !time) return { from, after };
-  return { from: from !== "earliest" && from > time ? from : time, after: null };
-}
-
-/* Reads until max records match or the range ends, or forever if isLive is set. earlier is the last
- * report of a search to continue. Periodically yields a report with the new matches, the numbers of
- * records seen and found, the position to continue after, and whether the range has ended. */
-export async function* search(topic, what, earlier = { seen: 0, found: 0, after: null }) {
-  const { signal, isLive, max = Infinity } = what;
-  const to = isLive ? null : what.to ?? "latest", selection = await selectionOf(topic, what);
-  const start = continuation(what, selection, earlier), next = new Map(earlier.next);
-  let { seen, found, after, instance, time } = earlier, records = [], reportedAt = 0, isEnd = false;
-  // Some records are scanned again, so their total is unknown.
-  if (after !== start.after) seen = NaN;
+/* Reads until max records have matched in total or the range ends, or forever if isLive is set.
+ *
+ * The server pins the range to offsets, and from then on only offsets select the records.
+ * what.range is the range of an earlier search to repeat, or with isExtended, to extend back to
+ * `from`. earlier is the last report of a search to continue.
+ *
+ * Periodically yields a report with the new matches, the numbers of records seen and found, the
+ * range, the position to continue after, and whether the range has ended. A report never
+ * changes. */
+export async function* search(topic, what, earlier = null) {
+  const { signal, isLive, from, max = Infinity } = what;
+  const isPinned = Boolean(earlier?.range ?? (what.range && !what.isExtended));
+  const given = earlier?.range ?? what.range, selection = await selectionOf(topic, what, given);
+  const isIndexed = Boolean(selection.key);
+  const state = earlier?.range ? { ...earlier } : { seen: 0, found: 0, isIndexed, isEnd: false,
+    after: given?.first, range: isPinned ? given : null };
+  const bounds = !isLive
+    && { to: what.to ?? "latest", end_id: given?.end, pin: isPinned ? null : true };
+  let records = [], reportedAt = 0;
   const report = () => {
-    const news = { records, seen, found, after, instance, time, next, isEnd,
-      isIndexed: Boolean(selection.key) };
+    const news = { ...state, records };
     records = [];
     reportedAt = performance.now();
     return news;
   };
-  for await (const item of follow(topic,
-    { ...selection, ...start, to, instance, signal, isLive, decode: true })) {
+  for await (const item of follow(topic, { ...selection, ...bounds, from, after: state.after,
+    instance: state.instance, signal, isLive, decode: true })) {
     signal.throwIfAborted();
     if (item) {
-      ({ id: after, instance, isEnd } = item);
-      seen += item.scanned;
+      Object.assign(state, { after: item.id, instance: item.instance, isEnd: Boolean(item.isEnd) });
+      state.seen += item.scanned;
+      state.isLost ||= item.isLost;
+      if (item.range) state.range = { ...item.range, isIndexed };
     }
-    const record = item?.text && parseRecord(item.text);
-    if (record && !(record.offset < earlier.next?.get(record.partition))) {
-      records.push(record);
-      next.set(record.partition, record.offset + 1);
-      time = record.timestamp;
-      found++;
+    if (item?.text) {
+      records.push(parseRecord(item.text));
+      state.found++;
     }
-    if (isEnd || found - earlier.found >= max) break;
+    if (state.isEnd || state.found >= max) break;
     if (!item?.text || performance.now() - reportedAt > REPORT_EVERY_MS) yield report();
   }
   yield report();

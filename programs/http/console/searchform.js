@@ -3,9 +3,22 @@
 
 import { field } from "./dialog.js";
 import { el } from "./dom.js";
-import { time } from "./format.js";
+import { time, zone } from "./format.js";
 
 const isTime = (control) => control.type === "datetime-local";
+
+/* A local time can be ambiguous, and has no milliseconds. A time from the URL is therefore used as
+ * it is, until the user changes the field. */
+function instantOf(control) {
+  return new Date(control.value === control.given?.text ? control.given.instant : control.value)
+    .toISOString();
+}
+
+/* A number field also accepts 05 and 1e3. */
+function offsetOf(control) {
+  return /^\d+$/.test(control.value) ? String(BigInt(control.value))
+    : String(control.valueAsNumber);
+}
 
 function option(value, text) {
   return el("option", { value }, text);
@@ -32,6 +45,7 @@ function controls(query) {
       // The partition count is not known yet.
       if (name === "partition" && value) control.append(option(value, value));
       control.value = isTime(control) ? time(value).slice(0, 19).replace(" ", "T") : value;
+      if (isTime(control)) control.given = { text: control.value, instant: value };
     }
   return all;
 }
@@ -39,7 +53,7 @@ function controls(query) {
 function queryOf(form) {
   return Object.fromEntries(Object.entries(form)
     .filter(([, control]) => control.value && !control.disabled).map(([name, control]) =>
-      [name, isTime(control) ? new Date(control.value).toISOString() : control.value]));
+      [name, isTime(control) ? instantOf(control) : control.value]));
 }
 
 /* Stores a query from read() in the URL, with those values of `more` that are set. */
@@ -53,15 +67,15 @@ function positionOf(form) {
   if (form.start.value === "newest") return null;
   if (form.start.value === "offset" && !form.partition.value)
     throw new Error("Choose a partition, because each has its own offsets.");
-  if (form.start.value === "offset") return form.offset.value;
+  if (form.start.value === "offset") return offsetOf(form.offset);
   if (form.start.value !== "time") return "earliest";
   if (!form.time.value) throw new Error("Choose a time to start at.");
-  return new Date(form.time.value).toISOString();
+  return instantOf(form.time);
 }
 
 function endOf({ endOffset, endTime }) {
-  if (!endOffset.disabled && endOffset.value) return endOffset.value;
-  return !endTime.disabled && endTime.value ? new Date(endTime.value).toISOString() : null;
+  if (!endOffset.disabled && endOffset.value) return offsetOf(endOffset);
+  return !endTime.disabled && endTime.value ? instantOf(endTime) : null;
 }
 
 const EXAMPLES = [
@@ -78,8 +92,8 @@ function help() {
     EXAMPLES.map(([example, text]) => [el("dt.mono", {}, example), el("dd", {}, text)])));
 }
 
-/* Returns node (the form with extra buttons), read() for its values, clearRange() and
- * setPartitions(cnt). */
+/* Returns node (the form with extra buttons), read() for its values, isNewest(), clearRange()
+ * and setPartitions(cnt). */
 export function searchForm(query, buttons, submit) {
   const form = controls(query);
   const places = {
@@ -88,11 +102,13 @@ export function searchForm(query, buttons, submit) {
   };
   const shown = { offset: ["offset", "endOffset"], time: ["time", "endTime"],
     earliest: ["endTime"] };
+  const zoneNote = el("p.hint", {}, `Times are in the time zone ${zone()}.`);
   const fit = () => {
     for (const [name, place] of Object.entries(places)) {
       place.hidden = !shown[form.start.value]?.includes(name);
       form[name].disabled = place.hidden;
     }
+    zoneNote.hidden = places.endTime.hidden;
     // An offset requires a partition.
     form.partition.options[0].disabled = !places.offset.hidden;
     if (!places.offset.hidden && !form.partition.value && form.partition.length > 1)
@@ -108,9 +124,10 @@ export function searchForm(query, buttons, submit) {
   }, field("Start at", form.start), Object.values(places), field("Partition", form.partition),
   field("Find", form.find), field("Search in", form.where),
   el("div.line", {}, field("Filter", form.filter),
-    el("button.main", { type: "submit" }, "Show"), buttons), help());
+    el("button.main", { type: "submit" }, "Show"), buttons), zoneNote, help());
   return {
     node,
+    isNewest: () => form.start.value === "newest",
     /* Following has no range. */
     clearRange() {
       form.start.value = "newest";

@@ -1,12 +1,14 @@
 // The settings of a topic or a link, as in its config file. Edits are sent together on Save, after
 // a confirmation if they can delete records or cannot be undone.
 
+import { changedError, get, sendChecked } from "./api.js";
 import { confirmIfNeeded } from "./dialog.js";
 import { el, say } from "./dom.js";
 import { bytes, span } from "./format.js";
 
 const INT64_MAX = "9223372036854775807";
 const RETENTION = ["retention.ms", "retention.bytes"];
+const NUMERIC = /\.(ms|bytes|ratio|factor)$/;
 const UNITS = { "": 1, B: 1, ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 6048e5 };
 
 /** Whether cleanup.policy includes "delete" or "compact". An empty value is the broker's default,
@@ -82,22 +84,43 @@ function risk(name, before, after) {
   }
 }
 
-/** One warning for each destructive change. It would mislead to confirm a value with a space, which
- * the broker rejects. */
+/** One warning for each destructive change. It would mislead to confirm a value that the broker
+ * rejects. */
 export function topicWarnings(before, changes) {
   const after = { ...before, ...changes };
   const shown = (name, value) => (value ? meaning(name, value) || value : "the broker's default");
-  for (const [name, value] of Object.entries(changes))
+  for (const [name, value] of Object.entries(changes)) {
     if (/\.(ms|bytes)$/.test(name) && /\s/.test(value))
       throw new Error(`${name} cannot have a space. Write it like 7d, 1h30m or 10GiB.`);
+    if (NUMERIC.test(name) && risk(name, before, after) && value && !/^-[12]$/.test(value)
+      && Number.isNaN(numberOf(value)))
+      throw new Error(`${name} must be a number, not "${value}".`);
+  }
   return Object.keys(changes).filter((name) => risk(name, before, after)).map((name) =>
     [el("b", {}, name), ` from ${shown(name, before[name])} to ${shown(name, after[name])}. `,
       risk(name, before, after)]);
 }
 
-/** Calls save(), after a confirmation if there are warnings. Resolves to false if it is declined. */
-export function confirmChanges(warnings, save) {
-  return confirmIfNeeded("These changes cannot be undone", warnings, "Save anyway", save);
+/** Sends changes, which is { name: value } with "" for the default, to the topic or link at path.
+ * It first asks for a confirmation if warnings(config, changes) has any, or if a setting no longer
+ * has the value that the user has `seen`. Resolves to the new config, or to null if declined. */
+export async function saveSettings(path, changes, seen, warnings) {
+  const { config } = await get(path), names = Object.keys(changes);
+  const differs = (name, other) => (config[name] ?? "") !== (other[name] ?? "");
+  const check = async () => {
+    const now = (await get(path)).config, name = names.find((one) => differs(one, now));
+    if (name) throw changedError(name);
+  };
+  const replaced = names.filter((name) => differs(name, seen) && differs(name, changes))
+    .map((name) => [el("b", {}, name),
+      ` has been set to ${config[name] || "the default"} meanwhile, which this replaces.`]);
+  let saved = null;
+  await confirmIfNeeded("These changes cannot be undone",
+    [...replaced, ...warnings(config, changes)], "Save anyway", async () => {
+      saved = (await sendChecked(check, "PATCH", path, { config: Object.fromEntries(
+        names.map((name) => [name, changes[name] || null])) })).config;
+    });
+  return saved;
 }
 
 /** A drop-down or a text field. Like a text field, the drop-down gets a defaultValue. */
@@ -109,10 +132,11 @@ function control(value, choices) {
   return Object.assign(select, { value, defaultValue: value });
 }
 
-/** known has the help texts and choices. load() and save(changes) both return an object with the
- * config. changes is { name: value }, with null for the default. Returns the form's node, and
- * setConfig(config), which updates the fields that the user has not edited. */
-export function settingsForm(page, config, known, load, save, warnings = topicWarnings) {
+/** path is that of the topic or link, and known has the help texts and choices. Returns the form's
+ * node, and setConfig(config), which updates the fields that the user has not edited. */
+export function settingsForm(page, path, config, known, warnings = topicWarnings) {
+  // The value of each field before the user began to edit it.
+  const seen = { ...config };
   const inputs = new Map();
   const problem = el("p.bad", { role: "alert" });
   const edited = () => Object.fromEntries([...inputs]
@@ -137,6 +161,7 @@ export function settingsForm(page, config, known, load, save, warnings = topicWa
       const value = config[name] ?? "", text = name in kept ? input.value : value;
       if (input.options && ![...input.options].some((option) => option.value === value))
         input.add(new Option(value));
+      if (!(name in kept)) seen[name] = value;
       // Assigning the same text would move the cursor.
       if (input.defaultValue !== value) input.defaultValue = value;
       if (input.value !== text) input.value = text;
@@ -144,18 +169,14 @@ export function settingsForm(page, config, known, load, save, warnings = topicWa
     showHints();
   }
 
-  async function send(changes) {
-    setConfig((await save(Object.fromEntries(
-      Object.entries(changes).map(([name, value]) => [name, value || null])))).config, {});
-    say("Saved the settings.");
-    page.refresh();
-  }
-
   async function submit() {
     const changes = edited();
     if (!Object.keys(changes).length) throw new Error("No changes to save.");
-    // Another user may have changed the settings since the form was loaded.
-    await confirmChanges(warnings((await load()).config, changes), () => send(changes));
+    const saved = await saveSettings(path, changes, seen, warnings);
+    if (!saved) return;
+    setConfig(saved, {});
+    say("Saved the settings.");
+    page.refresh();
   }
 
   function row([name, value]) {

@@ -17,9 +17,9 @@ import { tabs } from "./tabs.js";
 import { topicLink } from "./topics.js";
 
 // A topic's config omits these settings while they are unset, but the form must offer them.
-const UNSET = { "flush.messages": "", "flush.ms": "" };
+const UNSET = { "flush.messages": "", "flush.ms": "", "key.index": "" };
 
-async function remove({ topic: name, topic_instance: instance }) {
+async function remove(page, { topic: name, topic_instance: instance }) {
   const typed = el("input", { required: true, autocomplete: "off", spellcheck: "false" });
   const isGone = await openDialog(`Delete ${name}?`, [
     el("p", {}, "This deletes the topic and all its records. If the trash is on, you can "
@@ -33,6 +33,7 @@ async function remove({ topic: name, topic_instance: instance }) {
   }, true);
   if (!isGone) return;
   say(`Deleted topic ${name}.`);
+  page.hasEdits = () => false;
   location.hash = "#/topics";
 }
 
@@ -74,37 +75,42 @@ function partitions(topic) {
 
 export async function topic(page, name, tab = "records") {
   const records = tab === "records" ? browser(name, page) : null;
-  let keys = null, settings = null, instance = null;
+  let keys = null, settings = null, instance = null, wasMissing = false;
+  const onPublished = () => {
+    page.refresh();
+    records?.onPublished();
+    keys?.reload();
+  };
   return async () => {
     const [details, consumers] = await Promise.all([get(topicPath(name), page.signal),
-      tab === "consumers" && get(`${topicPath(name)}/consumers`, page.signal)]);
-    const { schema } = details.config;
+      tab === "consumers" && get(`${topicPath(name)}/consumers`, page.signal)]).catch((error) => {
+      wasMissing ||= error.status === 404;
+      throw error;
+    });
+    const schema = details.config.schema?.replaceAll("%2F", "/");
     const isIndexed = String(details.config["key.index"]) === "true";
     const isMirror = Boolean(details.mirror);
     const [kept, keptNote] = retention(details.config);
     const sum = (of) => details.partitions.reduce((all, p) => all + of(p), 0);
     const offline = details.partitions.filter((p) => p.state === "offline").length;
     records?.setPartitions(details.partitions);
-    if (instance && instance !== details.topic_instance) {
-      say(`Topic ${name} was deleted and created again.`);
+    const isReplaced = instance && instance !== details.topic_instance;
+    if (isReplaced) say(`Topic ${name} was deleted and created again.`);
+    if (isReplaced || wasMissing || records?.hasMissedTopic()) {
       records?.reload();
       keys = settings = null;
     }
-    instance = details.topic_instance;
+    [instance, wasMissing] = [details.topic_instance, false];
     if (tab === "keys") keys ??= keyBrowser(name, page);
-    if (tab === "settings") settings ??= settingsForm(page,
+    if (tab === "settings") settings ??= settingsForm(page, topicPath(name),
       { ...details.config, ...UNSET, ...isIndexed && { "key.ttl.ms": "" }, ...details.config },
-      (await get("topic-settings", page.signal)).settings, () => get(topicPath(name)),
-      (changes) => send("PATCH", topicPath(name), { config: changes }));
+      (await get("topic-settings", page.signal)).settings);
     settings?.setConfig(details.config);
     return [
       el("div.head", {}, el("h1", {}, name),
-        el("button.main", { type: "button", disabled: isMirror, onclick: async () => {
-          if (!await publish(name, details.num_partitions, schema)) return;
-          page.refresh();
-          records?.onPublished();
-        } }, "Publish"),
-        el("button.danger", { type: "button", onclick: () => remove(details) }, "Delete")),
+        el("button.main", { type: "button", disabled: isMirror,
+          onclick: () => publish(name, details.num_partitions, schema, onPublished) }, "Publish"),
+        el("button.danger", { type: "button", onclick: () => remove(page, details) }, "Delete")),
       el("dl.tiles", {},
         offline > 0 && tile("Offline", count(offline), "partitions have no leader", true),
         isMirror && tile("Mirror", el("a", { href: linkLink(details.mirror) }, details.mirror),

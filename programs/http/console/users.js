@@ -1,7 +1,7 @@
 // The list of users, and the dialogs that change users and their credentials.
 
 import { LOCKOUT, locksOut } from "./acls.js";
-import { get, send } from "./api.js";
+import { changedError, get, sendChecked } from "./api.js";
 import { checkbox, confirmIfNeeded, confirmRemoval, field, openDialog, rowButton }
   from "./dialog.js";
 import { el, say, user } from "./dom.js";
@@ -21,10 +21,23 @@ async function selfNote({ name }, text) {
   return me?.name === name && el("strong.bad", {}, `This is your own login. ${text} `);
 }
 
-/* The request that changes a user would also create one. */
-async function checkExists({ name, uid }) {
-  if (!(await get("users")).users.some((other) => other.name === name && other.uid === uid))
-    throw new Error(`User ${name} has been removed or replaced meanwhile.`);
+/* Returns the user's current entry. The request that changes a user would also create one. */
+async function currentOf({ name, uid }) {
+  const found = (await get("users")).users.find((one) => one.name === name && one.uid === uid);
+  if (!found) throw new Error(`User ${name} has been removed or replaced meanwhile.`);
+  return found;
+}
+
+/* Throws if the body would overwrite a user or a field that differs from `old`. */
+async function checkEdit(old, body) {
+  if (!old) {
+    if ((await get("users")).users.some((other) => other.name === body.name))
+      throw new Error("A user with this name already exists.");
+    return;
+  }
+  const fieldsOf = (entry) => JSON.stringify([body.groups && entry.groups,
+    "gid" in body && entry.gid, body.password && credentialsOf(entry).includes("password")]);
+  if (fieldsOf(await currentOf(old)) !== fieldsOf(old)) throw changedError(`User ${old.name}`);
 }
 
 /* Creates a user if old is null. Sends only the changed fields. */
@@ -36,10 +49,6 @@ async function edit(page, old = null) {
   ids.uid.required = Boolean(old);
   const submit = async () => {
     const body = { name: old?.name ?? name.value.trim() };
-    // The same request would change an existing user.
-    if (!old && (await get("users")).users.some((other) => other.name === body.name))
-      throw new Error("A user with this name already exists.");
-    if (old) await checkExists(old);
     if (password.value) body.password = password.value;
     if (groups.value !== groups.defaultValue)
       body.groups = groups.value.split(/[, ]+/).filter(Boolean).map(Number);
@@ -49,7 +58,8 @@ async function edit(page, old = null) {
       if (gid) body.gid = Number(gid);
     }
     if (!await confirmIfNeeded("Lock yourself out?", await locksOut([], [], body) ? [LOCKOUT] : [],
-      "Save anyway", () => send("POST", "users", body))) throw new Error("Nothing was changed.");
+      "Save anyway", () => sendChecked(() => checkEdit(old, body), "POST", "users", body)))
+      throw new Error("Nothing was changed.");
   };
   const isDone = await openDialog(old ? `Edit ${old.name}` : "New user", [
     !old && field("Name", name),
@@ -69,11 +79,13 @@ async function createToken(page, entry) {
   const label = el("input", { required: true, pattern: "[A-Za-z0-9._\\-]{1,64}",
     autocomplete: "off", autocapitalize: "off" });
   let token = null;
-  const submit = async () => {
-    if (entry.credentials.includes(`token.${label.value}`))
+  const check = async () => {
+    if ((await currentOf(entry)).credentials.includes(`token.${label.value}`))
       throw new Error("The user already has a token with this label. Revoke it first.");
-    await checkExists(entry);
-    ({ token } = await send("POST", "users", { name: entry.name, generate_token: label.value }));
+  };
+  const submit = async () => {
+    ({ token } = await sendChecked(check, "POST", "users",
+      { name: entry.name, generate_token: label.value }));
   };
   if (!await openDialog(`New token for ${entry.name}`,
     field("Label", label, "Letters, digits, '.', '_' and '-'."), "Create token", submit)) return;
@@ -88,7 +100,8 @@ async function revoke(page, entry) {
   const submit = async () => {
     const credentials = boxes.filter((box) => box.checked).map((box) => box.value);
     if (!credentials.length) throw new Error("Select at least one credential.");
-    await send("POST", "users/delete", { name: entry.name, credentials });
+    await sendChecked(() => currentOf(entry), "POST", "users/delete",
+      { name: entry.name, credentials });
   };
   if (!await openDialog(`Revoke credentials of ${entry.name}?`, [
     await selfNote(entry, "You can lock yourself out."),
@@ -100,10 +113,11 @@ async function revoke(page, entry) {
   page.refresh();
 }
 
-async function remove(page, { name }) {
+async function remove(page, entry) {
+  const { name } = entry;
   await confirmRemoval(page, "user", name, [await selfNote({ name }, "You will be locked out."),
     "This closes the user's connections. The user's topics, ACLs and quotas remain."],
-  () => send("POST", "users/delete", { name }));
+  () => sendChecked(() => currentOf(entry), "POST", "users/delete", { name }));
 }
 
 function row(entry, page) {

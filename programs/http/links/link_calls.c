@@ -178,7 +178,8 @@ bool call_link_make(struct request *q, struct answer *a)
 bool call_link_change(struct request *q, struct answer *a)
 {
 	struct buf config = { 0 };
-	bool good = settings_parse_change(q, &config) && write_config(q, q->name, &config) &&
+	bool good = settings_parse_change(q, &config) && cluster_put_condition(q, &config) &&
+		    write_config(q, q->name, &config) &&
 		    (put_link(q, q->name, &a->body) || refusal_set_done(&q->refusal));
 
 	buf_fini(&config);

@@ -125,8 +125,13 @@ static bool register_next(struct request *q, const struct sent *sent, struct buf
 	uint64_t last, next;
 
 	for (unsigned i = 0; i < ATTEMPTS_MAX; i++) {
-		if (!find_last(q, &last) ||
-		    (!sent_look_up(q, sent, how, line, ret) && (last || q->refusal.status == 503)))
+		if (!find_last(q, &last))
+			return false;
+		if (last && registry_is_set(q, "newSubject")) {
+			refuse(&q->refusal, EEXIST, "the subject already exists");
+			return registry_refuse_as(q, 409, 409);
+		}
+		if (!sent_look_up(q, sent, how, line, ret) && (last || q->refusal.status == 503))
 			return false;
 		if (ret->id)
 			return true;

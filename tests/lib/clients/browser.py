@@ -12,6 +12,7 @@ message in the browser's console, such as an error or a Content-Security-Policy 
 test when it ends.
 """
 import base64
+import contextlib
 import http.client
 import json
 import os
@@ -22,6 +23,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from typing import Any
 
 LIMIT_S = 30
@@ -58,6 +60,7 @@ class Browser:
         self.log = open(f"{self.home}/driver.log", "w+")
         self._start_driver()
         self.session = ""
+        self.clicked_s = 0.0
         try:
             self.http = http.client.HTTPConnection("127.0.0.1", self._driver_port(), timeout=60)
             args = [*ARGS, f"--user-data-dir={self.home}/profile"]
@@ -148,6 +151,24 @@ class Browser:
         strokes = [{"type": kind, "value": c} for c in text for kind in ("keyDown", "keyUp")]
         self._ask("POST", "/actions", {
             "actions": [{"type": "key", "id": "keys", "actions": strokes}]})
+
+    @contextlib.contextmanager
+    def double_click(self, element: Any, gap_ms: int) -> Iterator[None]:
+        """Clicks with the mouse before and after the block, both times where the element was at
+        first. The timestamps of the clicks are gap_ms apart, however long the block takes."""
+        x, y = self.js("""arguments[0].scrollIntoView({ block: "nearest" });
+            const box = arguments[0].getBoundingClientRect();
+            return [box.x + box.width / 2, box.y + box.height / 2]""", element)
+
+        def click(when_s: float) -> None:
+            for kind in "mousePressed", "mouseReleased":
+                self.command("Input.dispatchMouseEvent", {
+                    "type": kind, "x": x, "y": y, "button": "left", "clickCount": 1,
+                    "timestamp": when_s})
+        self.clicked_s = max(time.time(), self.clicked_s + 2)
+        click(self.clicked_s)
+        yield
+        click(self.clicked_s + gap_ms / 1000)
 
     # ---- Page contents ----
 

@@ -105,7 +105,8 @@ def check_acls() -> None:
 
 def check_quotas(anna: Client) -> None:
     entities: list[dict[str, object]] = [{"client_id": name} for name in AWKWARD]
-    entities += [{"user": "x partitions=1"}, {"default_user": True, "default_client_id": True}]
+    entities += [{"client_id": "x partitions=1"},
+                 {"default_user": True, "default_client_id": True}]
     for entity in entities:
         quota = entity | {"limits": {"producer_byte_rate": 2**63 - 1}}
         change("quotas", quota)
@@ -119,6 +120,7 @@ def check_quotas(anna: Client) -> None:
     reject("quotas", one, "requires a user")
     reject("quotas", one | {"user": "*"}, "default_user")
     reject("quotas", one | {"user": "a\nuser=b"}, "control characters")
+    reject("quotas", one | {"user": "x partitions=1"}, "no user can have")
     reject("quotas", one | {"default_user": False}, "must be true")
     reject("quotas", {"user": "anna", "limits": {}}, "at least one")
     reject("quotas", {"user": "anna", "limits": {"partitions": -1}}, "whole number")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: slow timeout=120
+# flags: slow timeout=180
 # On any broker's mount, the console shows the whole cluster: the incoming throughput, the lag of
 # groups, and what is unavailable when a broker is down.
 from browser import Browser
@@ -16,7 +16,7 @@ def cell(page, row, column):
         return row?.children[column].textContent""", row, column)
 
 
-with Cluster() as cluster:
+with Cluster("--set", "request.timeout.ms=3000") as cluster:
     cluster[1].append("cluster/control", b"create orders num.partitions=3\n")
     cluster.wait_in_sync("orders")
     os.mkdir(cluster[1].path("groups/billing"))
@@ -71,6 +71,11 @@ with Cluster() as cluster:
 
         # A move away from the broker that is down stays in progress.
         page.click(f"brokers/{dead.number}")
+        page.see("Move")
+        wait_until(lambda: cell(page, "orders 0", 1) == "down")
+        page.js("location.hash = '#/topics/single?find=x'")
+        page.see('partition 0 of "single" is offline')
+        page.js("history.back()")
         page.click("Move single 0")
         page.click("Start move")
         page.see("The partition is already on these brokers")
@@ -91,6 +96,17 @@ with Cluster() as cluster:
         page.js("location.hash = '#/topics/single?filter=value.n>1'")
         page.see("1 record found in 2 scanned")
 
+        # A move does not replace one that has happened since its dialog opened.
+        page.go(f"#/brokers/{there.number}")
+        page.click("Move orders 0")
+        first, second, third = here.status("orders")[0]["replicas"].split(",")
+        page.fill("Preferred leader", f"broker {second}")
+        page.fill("Replica 2", f"broker {first}")
+        here.append("cluster/control", f"reassign orders 0 {third},{second},{first}\n".encode())
+        page.click("Start move")
+        page.see("has changed meanwhile")
+        page.click("Cancel")
+
         # A move whose target dies can be canceled.
         here.append("topics/single/0", LINES * 20000)
         here.append("cluster/control", b"set leader.replication.throttled.rate=0\n"
@@ -105,3 +121,20 @@ with Cluster() as cluster:
         assert_eq(str(there.number), here.status("single")[0]["replicas"])
         assert_eq(400, web.post("topics/single/reassignments",
                                 {"partition": 0, "cancel": True}).status)
+
+        # Without a quorum, polling adds no errors.
+        wait_until(lambda: any(b"_lag_records{" in node.read("metrics") for node in (here, there)))
+        last, coordinator = sorted((here, there),
+                                   key=lambda node: b"_lag_records{" in node.read("metrics"))
+        with Web(mount=last.mnt) as lasts:
+            coordinator.kill()
+            wait_until(lambda: last.read("cluster/controller").startswith(b"id=0"), 30)
+            page.base = f"http://127.0.0.1:{lasts.port}/"
+            page.go("#/groups/billing")
+            page.see("Cannot load this page")
+            errors = last.read("errors")
+            taken = "return import('./samples.js').then((m) => m.lastSample()?.time ?? 0)"
+            since = wait_until(lambda: page.js(taken), 60)
+            wait_until(lambda: page.js(taken) > since, 60)
+            assert_eq(errors, last.read("errors"))
+            page.go("livez")

@@ -37,6 +37,17 @@ with Broker(), Web() as web, Browser(web.port) as page:
     tile_is(page, "Lag", "41")
     tile_is(page, "State", "Empty")
 
+    # The page says whether the group is catching up.
+    put(NAME + "/commit", "orders 0 0\n")
+    page.see("not catching up")
+    offsets = iter(range(1, 40))
+    sampled = "return import('./samples.js').then((m) => m.lastSample().time)"
+    while "catching up, about" not in page.text():
+        put(NAME + "/commit", f"orders 0 {next(offsets)}\n")
+        since = page.js(sampled)
+        wait_until(lambda since=since: page.js(sampled) > since, 20)
+        page.js("document.dispatchEvent(new Event('visibilitychange'))")
+
     # A member reads, and the page shows the progress.
     with Child(take):
         tile_is(page, "Members", "1")
@@ -77,7 +88,7 @@ with Broker(), Web() as web, Browser(web.port) as page:
     back, = [r for r in records("orders/all.json") if r["key"] == "anna" and r["offset"] > 0]
     assert_eq(('{"n":1.10,"m":2}', {"a": "b"}), (back["value"], back["headers"]))
     # Redrive only the newest record. "Redrive all" must not send it again.
-    page.js("document.querySelector('tr.record td:last-child button').click()")
+    page.js("document.querySelector('[data-record=\"0:3\"] td:last-child button').click()")
     page.see("2 pending records")
     # Other records in the dead-letter topic do not block the redrive.
     append("letters/0", b"no letter\n")

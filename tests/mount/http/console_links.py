@@ -3,6 +3,8 @@
 # In the console, an administrator creates a link, watches its copy, changes its settings and
 # promotes its mirrors. Every page is accessible, also on a phone. If PICTURES names a directory,
 # the case saves screenshots there.
+import signal
+
 from beside import Beside
 from browser import AXE_FILE, Browser
 from three import *
@@ -59,6 +61,7 @@ def configure_link(page):
     page.click("Settings")
     page.see("How long the source must get no record")
     page.fill("promote.quiet.ms", "0")
+    page.fill("request.timeout.ms", "3000")
     page.click("Save changes")
     page.see("Saved the settings")
     assert_eq("0", link()["config"]["promote.quiet.ms"])
@@ -93,18 +96,39 @@ def watch(page):
     page.click("old")
 
 
+def lose_source(page):
+    """The source gets records that the link cannot see."""
+    page.see("100%")
+    os.kill(kafka.process.pid, signal.SIGSTOP)
+    try:
+        source[1].append("topics/orders/0", b"unseen\n")
+        wait_until(lambda: link()["lag"] is None and link()["states"].get("mirroring") is None, 60)
+        assert b"topic=orders partition=0 state=retrying leader=1 start=0 end=0 source_end= lag= " \
+            in read("../links/old/status")
+        assert b'_lag_records{link="old",topic="orders"} NaN\n' in read("../metrics")
+        page.see("Lag\nunknown")
+        page.miss("100%")
+    finally:
+        os.kill(kafka.process.pid, signal.SIGCONT)
+    wait_until(lambda: link()["lag"] == 0 and read("orders/0") == b"unseen\n", 60)
+
+
 def promote(page):
     page.click("Pause")
     confirm(page, "Pause")
-    page.see("Finished pause")
+    page.see("Paused link old")
     assert_eq("paused", link()["state"])
     # The source can get records meanwhile.
     page.see("a paused mirror does not see its source")
     wait_until(lambda: link()["lag"] is None)
     page.miss("100%")
-    page.click("Resume")
-    confirm(page, "Resume")
-    page.see("Finished resume")
+    # A topic is paused separately from its link.
+    append("../links/old/control", b"pause orders\n")
+    for result in "Resumed link old with all its topics", "Nothing has changed on link old":
+        page.click("Resume")
+        confirm(page, "Resume")
+        page.see(result)
+        wait_until(lambda: link()["lag"] == 0 and "paused" not in link()["states"])
     # Nothing happens until the topics are chosen and the dialog is confirmed.
     page.click("Fail over")
     confirm(page, "Fail over")
@@ -114,7 +138,7 @@ def promote(page):
     page.see("Partitions of orders")
     page.click("Promote")
     confirm(page, "Promote")
-    page.see("Finished promote")
+    page.see("Finished promote on link old: writable topics: 1")
     append("orders/0", b"local\n")
     assert_errno("EROFS", append, "wide/0", b"local\n")
     page.click("Delete")
@@ -149,6 +173,7 @@ with (Cluster(nodes=(1,), listed=(1,)) as source, Beside("kafka", mount=source[1
                 phone.go("#/links" + path)
                 phone.see(text)
                 phone.inspect("phone" + path)
+        lose_source(desktop)
         promote(desktop)
         desktop.click("Delete")
         desktop.click("Delete link")

@@ -81,6 +81,7 @@ def check_lost_response():
     assert_eq((2, b"slow\nlost\n"), (network.post_cnt - before, read("t/0")))
     assert_eq("Close", page.js("return document.activeElement.textContent"))
     page.click("Close")
+    page.see("lost\n")
 
 
 def check_purge():

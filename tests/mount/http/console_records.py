@@ -212,6 +212,14 @@ with Broker() as broker, Web() as web, Browser(web.port) as page:
     page.click("Follow live")
     page.see("Stopped")
 
+    # Tabs that follow live leave connections for the others.
+    page.click("Follow live")
+    page.see("; live")
+    page.js("""return import("./records.js").then(({ limitLiveTabs, LIVE_TABS_MAX }) => {
+        for (let i = 0; i < LIVE_TABS_MAX; i++) limitLiveTabs(AbortSignal.timeout(9000), () => {});
+        })""")
+    page.see("other tabs are following live")
+
     # Settings change atomically. Finally, the topic is deleted.
     page.click("Settings")
     page.fill("retention.ms", "86400000")

@@ -165,6 +165,7 @@ def check_kafka_group():
         assert b'topicfs_group_members{group="classic"} 2\n' in read("../metrics")
         page.click("classic")
         page.see("rdkafka")
+        page.see("Last read or heartbeat")
         wait_until(lambda: len(set(page.js("""return [...document.querySelectorAll(
             '[aria-label="Lag by partition"] td bdi')].map((e) => e.textContent)"""))) == 2, 20)
 

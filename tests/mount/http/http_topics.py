@@ -55,6 +55,7 @@ with Broker("--rack", "7", "--set", "log.cleaner.backoff.ms=20") as broker, Web(
     cluster = web.get("cluster").json
     assert_eq([(1, "up", "7")], [(b["id"], b["state"], b["rack"]) for b in cluster["brokers"]])
     assert_eq(22, len(cluster["controller"].pop("cluster")))
+    assert cluster["controller"].pop("revision") > 0
     assert_eq({"id": 1, "term": 1, "gateways": "new"}, cluster["controller"])
     assert_eq(5, len([p for p in cluster["partitions"] if p["topic"] == "orders"]))
 
