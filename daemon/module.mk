@@ -69,12 +69,12 @@ daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
 	cluster_plan.c cluster_rebalance.c cluster_scope.c cluster_throttle.c \
 	cluster_fitness.c cluster_peers.c cluster_rejoin.c cluster_send.c cluster_versions.c \
 	cluster_compress.c cluster_stop.c codec_queue.c wire.c wire_compressed.c wire_version.c \
-	cluster_health.c cluster_delays.c sync_window.c cluster_loss.c
+	cluster_health.c cluster_delays.c sync_window.c cluster_loss.c cluster_probes.c
 daemon/cluster_USES := daemon/config/version.h raft/metadata/versions lib/protocol store lib/net \
 	raft/core raft/metadata replication fusefs raft/metalog daemon/core \
 	daemon/coordinators/groups daemon/coordinators/producers daemon/coordinators/transactions \
 	daemon/access lib/record
-daemon/cluster_CHECKS := cluster_relay cluster known cluster_prepare_stop streaming \
+daemon/cluster_CHECKS := probation_rules cluster_relay cluster known cluster_prepare_stop streaming \
 	transaction_rules mount_restricted replica_rules address_rules key_erasure_rules
 
 # The Kafka requests that the broker serves on its socket.

@@ -16,11 +16,11 @@ replication_SRC := part.c part_append.c part_append_send.c part_append_serve.c p
 	part_tier.c part_key_log.c part_key_pages.c part_key_watch.c part_keys.c \
 	part_role.c partition.c record_check.c part_await.c part_payload.c part_rebuild.c \
 	part_tier_log.c part_trim.c part_watermarks.c part_expiry.c key_times.c part_erase.c \
-	part_claim.c part_latency.c
+	part_claim.c part_latency.c part_lease.c
 replication_USES := lib/record store store/tier replication/core
 replication_TESTS := test_part_cursor.c test_part_opening.c test_part_send.c \
 	test_flights.c test_part_keys.c test_part_tier.c test_replica.c
-replication_CHECKS := compact_table flush_rules survivor_rules quorum_rules \
+replication_CHECKS := compact_table probation_rules flush_rules survivor_rules quorum_rules \
 	cluster_relay cluster known transaction_rules fsync_rules \
 	kafka_sequences tiered trim_rules cluster_slow_disk commit_rules conditional idle \
 	kafka_cluster_sequences mirror_reverse pause_rules sequence_rules skip_rules streaming \

@@ -67,6 +67,10 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	list_init(&all->late);
 	list_init(&all->updates);
 	list_init(&all->unsure);
+	list_init(&all->lease.waits);
+	list_init(&all->lease.served);
+	all->lease.since_ms = LEASE_UNUSED;
+	all->lease.release_ms = INT64_MAX;
 	list_init(&all->trimmings);
 	list_init(&all->fars);
 	list_init(&all->deferred);
@@ -97,6 +101,7 @@ void parts_free(struct parts *all)
 	list_put_all(&all->openings, &all->unasked);
 	LIST_FOREACH_SAFE(pos, tmp, &all->openings)
 		opening_free(LIST_ENTRY(pos, struct opening, link));
+	parts_on_lease(all, LEASE_UNUSED);
 	tier_cache_free(all->cache, &all->turns);
 	waiters_free(&all->turns);
 	waiters_free(&all->held);

@@ -236,7 +236,8 @@ struct parts;
 
 struct part_events {
 	void *ctx;
-	int64_t (*now_ms)(void *ctx); /* the time for an append; the round's time may be older */
+	int64_t (*now_ms)(void *ctx);  /* the time for an append; the round's time may be older */
+	int64_t (*mono_ms)(void *ctx); /* reads the monotonic clock; only in a cluster */
 	/* The newest known term of the coordinator that may append to p as ORIGIN_PRODUCER, or
 	 * -1. It never decreases. */
 	int32_t (*term)(void *ctx, const struct be_partition *p);
@@ -356,7 +357,9 @@ bool part_is_current(const struct be_partition *p);
  * online.
  */
 bool part_has_promises(const struct be_partition *p);
-bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_status);
+bool parts_are_sure(struct parts *all, const struct be_topic *t, bool is_status);
+/* A part of that: whether this broker's role and ISR are current (part_lease.h). */
+bool parts_hold_lease(struct parts *all);
 MUST_CHECK int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
 			       struct completion *token);
 

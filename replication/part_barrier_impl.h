@@ -1,7 +1,8 @@
-/* The waiting requests that part_read_barrier.c and part_promise.c share. */
+/* The waiting requests that part_read_barrier.c, part_lease.c and part_promise.c share. */
 #ifndef TOPICFS_REPLICATION_PART_BARRIER_IMPL_H
 #define TOPICFS_REPLICATION_PART_BARRIER_IMPL_H
 
+#include "lib/base/fund.h"
 #include "replication/part_flush_impl.h"
 
 #include <stdlib.h>
@@ -13,11 +14,23 @@ struct barrier {
 };
 
 struct barrier_wait {
-	struct list link; /* part_replica.askings or part_flush.barriers */
+	struct list link; /* part_replica.askings, part_flush.barriers or part_lease.waits */
 	struct barrier *barrier;
 	int64_t end;
 	unsigned since; /* all->tended_cnt */
 };
+
+/* Skipping a wait for lack of memory would hide a write from the reader. */
+static inline void barrier_wait_begin(struct parts *all, struct barrier *q, struct list *waits,
+				      int64_t end)
+{
+	struct barrier_wait *a = fund_calloc(1, sizeof(*a));
+
+	*a = (struct barrier_wait){ .barrier = q, .end = end, .since = all->tended_cnt };
+	list_init(&a->link);
+	list_put(waits, &a->link);
+	q->left++;
+}
 
 static inline void barrier_wait_end(struct parts *all, struct barrier_wait *a)
 {

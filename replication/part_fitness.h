@@ -14,9 +14,10 @@ enum part_unfit {
 	PART_DAMAGED,  /* it has corruption that is not repaired yet */
 	PART_UNOPENED, /* opening its log has failed */
 	PART_STALLED,  /* the broker's syncs do not complete */
+	PART_LAGGING,  /* the broker is on probation; never sent */
 };
 
-/* The reason that concerns only this replica, so never PART_STALLED. */
+/* The reason that concerns only this replica, so at most PART_UNOPENED. */
 enum part_unfit part_unfit(const struct be_partition *p);
 /* The name in status files and metrics. */
 const char *part_unfit_name(enum part_unfit reason);

@@ -3,7 +3,6 @@
  * learns the high watermark just after the writer gets its acknowledgement. A request for the end
  * offset waits for both, so a client sees its own write on any mount.
  */
-#include "lib/base/fund.h"
 #include "replication/part_barrier_impl.h"
 
 #include <errno.h>
@@ -223,8 +222,10 @@ static bool is_flush_covered(const struct part_flush *f, const struct be_topic *
 	return is_of_topic(f->part, t) && !(is_status && part_promise_is_stalled(f));
 }
 
-bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_status)
+bool parts_are_sure(struct parts *all, const struct be_topic *t, bool is_status)
 {
+	if (!parts_hold_lease(all))
+		return false;
 	LIST_FOREACH(pos, &all->unsure)
 		if (is_covered(LIST_ENTRY(pos, struct part_replica, unsure), t, is_status))
 			return false;
@@ -232,17 +233,6 @@ bool parts_are_sure(const struct parts *all, const struct be_topic *t, bool is_s
 		if (is_flush_covered(LIST_ENTRY(pos, struct part_flush, unsynced), t, is_status))
 			return false;
 	return true;
-}
-
-/* Skipping a partition for lack of memory would hide a write from the reader. */
-static void add_wait(struct parts *all, struct barrier *q, struct list *waits, int64_t end)
-{
-	struct barrier_wait *a = fund_calloc(1, sizeof(*a));
-
-	*a = (struct barrier_wait){ .barrier = q, .end = end, .since = all->tended_cnt };
-	list_init(&a->link);
-	list_put(waits, &a->link);
-	q->left++;
 }
 
 int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
@@ -254,14 +244,15 @@ int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
 		return -ENOMEM;
 	*q = (struct barrier){ .waiter.token = token, .left = 1, .is_status = is_status };
 	list_init(&q->waiter.link);
+	parts_await_lease(all, q);
 	LIST_FOREACH(pos, &all->unsure) {
 		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, unsure);
 		const struct replica *r = &pr->r;
 
 		if (!is_covered(pr, t, is_status))
 			continue;
-		add_wait(all, q, &pr->askings,
-			 replica_leads(r) ? MAX(r->elected_end, r->promised) : r->end);
+		barrier_wait_begin(all, q, &pr->askings,
+				   replica_leads(r) ? MAX(r->elected_end, r->promised) : r->end);
 		part_replica_on_reader(pr);
 	}
 	LIST_FOREACH_SAFE(pos, tmp, &all->unsynced) {
@@ -269,7 +260,7 @@ int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
 
 		if (!is_flush_covered(f, t, is_status))
 			continue;
-		add_wait(all, q, &f->barriers, f->promised_end);
+		barrier_wait_begin(all, q, &f->barriers, f->promised_end);
 		part_barrier_update(f, false);
 	}
 	if (!--q->left)

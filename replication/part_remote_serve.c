@@ -29,6 +29,7 @@ struct remote_read {
 	struct look look;
 	int64_t since_ms;
 	int64_t promised_end; /* the leader's, when the request arrived */
+	int64_t lease_ms;     /* it needs a read lease that begins after this time */
 	unsigned warm_cnt;
 	bool is_cold;	/* its bytes are being read from disk */
 	bool is_busy;	/* it has had to wait for the bucket or the key index */
@@ -263,6 +264,10 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 		respond(pr->part, k, &a, &out);
 		return;
 	}
+	if (all->lease.since_ms <= k->lease_ms) {
+		list_set(&all->lease.served, &pr->leased, true);
+		return;
+	}
 	if (part_sure_awaits(pr, k->promised_end) || !has_news(all, pr->part, k))
 		return;
 	was = part_may_block(all, k->may_block);
@@ -297,6 +302,7 @@ void part_on_look(struct be_partition *p, uint32_t node, const struct look *l)
 		return;
 	*k = (struct remote_read){ .node = node, .look = *l, .since_ms = all->mono_ms };
 	k->promised_end = p->replica->r.promised;
+	k->lease_ms = parts_hold_lease(all) ? INT64_MIN : all->lease.wanted_ms - LEASE_MS;
 	look_keep_key(&k->look, k->key);
 	list_init(&k->link);
 	list_put(&p->replica->lookings, &k->link);

@@ -67,7 +67,8 @@ const char *part_unfit_name(enum part_unfit reason)
 	static const char *const names[] = { [PART_FIT] = "fit",
 					     [PART_DAMAGED] = "damaged",
 					     [PART_UNOPENED] = "unopened",
-					     [PART_STALLED] = "stalled" };
+					     [PART_STALLED] = "stalled",
+					     [PART_LAGGING] = "lagging" };
 
 	return names[reason];
 }

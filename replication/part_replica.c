@@ -680,6 +680,7 @@ struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnati
 	list_init(&pr->unsure);
 	list_init(&pr->askings);
 	list_init(&pr->lookings);
+	list_init(&pr->leased);
 	list_init(&pr->trims);
 	replica_wait_init(&pr->sync_wait, pr, on_synced);
 	replica_wait_init(&pr->read_wait, pr, on_read);
@@ -721,6 +722,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	struct follower *followers = may_lead ? calloc(s->cnt, sizeof(*followers)) : NULL;
 	struct replica_peer *peers = may_lead ? calloc(s->cnt, sizeof(*peers)) : NULL;
 	struct replica_peer *old_peers = pr->r.peers;
+	struct replica_set leased = *s;
 
 	if (may_lead && (!followers || !peers)) {
 		free(followers);
@@ -733,7 +735,8 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 	pr->has_invited = false;
 	pr->missed_trim = (struct missed_trim){ 0 };
 	pr->r.incarnation = incarnation;
-	replica_on_set(&pr->r, s, peers, all->mono_ms);
+	part_lease_on_set(pr, &leased);
+	replica_on_set(&pr->r, &leased, peers, all->mono_ms);
 	free(old_peers);
 	if (p->must_resume && !replica_leads(&pr->r)) {
 		p->must_resume = false;
@@ -805,6 +808,7 @@ void part_replica_free(struct part_replica *pr, int err)
 	list_remove(&pr->changed);
 	list_remove(&pr->late);
 	list_remove(&pr->deferred);
+	list_remove(&pr->leased);
 	while (!list_is_empty(&pr->trims))
 		list_remove(pr->trims.next);
 	part_feed_end(pr);

@@ -137,6 +137,7 @@ struct part_replica {
 	unsigned election_due; /* parts.tended_cnt at which reads stop waiting for one; 0: none */
 	bool is_given_up;      /* the read barrier has timed out */
 	struct list lookings;  /* for part_remote_serve.c: pending remote reads */
+	struct list leased;    /* all->lease.served */
 	struct replica_repair repair;
 	/* part_source.c: the end of the newest committed write that this mount acknowledged, and
 	 * the leader epoch at that time. */
@@ -396,8 +397,7 @@ void part_send_step(struct part_replica *pr);
 void part_send_free(struct part_replica *pr, int err);
 
 /* part_append_serve.c */
-/* Like part_check(), for the leader. Returns -EAGAIN if its disk is full and another replica is
- * about to take over. */
+/* Like part_check(), for the leader. Returns -EAGAIN as replica_check() does. */
 MUST_CHECK int part_replica_check(const struct be_partition *p, struct be_why *why);
 /* Updates whether the local disk is considered full. */
 void part_replica_look_at_disk(struct part_replica *pr);

@@ -131,6 +131,7 @@ void parts_replica_step(struct parts *all, int64_t mono_us)
 	all->mono_us = mono_us;
 	LIST_FOREACH(pos, &all->late)
 		part_replica_touch(LIST_ENTRY(pos, struct part_replica, late));
+	parts_lease_step(all);
 	part_kept_step(all);
 	part_trim_step(all);
 	if (all->mono_ms - all->tended_ms >= PARTS_TEND_MS)

@@ -16,10 +16,7 @@
 
 static const struct replica_member *find_self(const struct part_replica *pr)
 {
-	for (unsigned i = 0; i < pr->r.set.cnt; i++)
-		if (pr->r.set.v[i].node == pr->r.self)
-			return &pr->r.set.v[i];
-	return NULL;
+	return replica_member(&pr->r.set, pr->r.self);
 }
 
 static bool is_in_isr(const struct part_replica *pr)

@@ -9,6 +9,7 @@
 #include "lib/base/time/timer.h"
 #include "replication/part.h"
 #include "replication/part_latency.h"
+#include "replication/part_lease.h"
 #include "store/store.h"
 
 #define PART_OWNER 2U /* disk_req.owner of reads that bring bytes into the page cache */
@@ -74,6 +75,7 @@ struct parts {
 	bool sends_updates;	 /* parts_send_updates() is running */
 	struct list feed_queues; /* part_fetch_serve.c */
 	struct list unsure; /* for part_read_barrier.c: replicas whose high watermark may lag */
+	struct part_lease lease;
 	uint64_t replica_serial; /* of the newest replica */
 	struct list retired;	 /* deleted replicas with outstanding operations */
 	bool drops_waiters;	 /* parts_drop_waiters() */

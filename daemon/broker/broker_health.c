@@ -15,6 +15,7 @@
 #include "daemon/broker/gathering.h"
 #include "daemon/cluster/cluster_delays.h"
 #include "daemon/cluster/cluster_health.h"
+#include "daemon/cluster/cluster_probes.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/transactions/transactions.h"
 #include "daemon/core/health_list.h"
@@ -62,10 +63,11 @@ static void check_logins(const struct broker *b, struct health *h)
 static void scan(struct broker *b, struct health *h)
 {
 	broker_problems(b, &b->health->recent, h);
-	if (b->host.cluster)
+	if (b->host.cluster) {
 		cluster_health(b->host.cluster, &b->health->unheard, &b->health->restarting, h);
-	if (b->host.cluster)
 		delays_health(b->host.cluster, h);
+		probes_health(b->host.cluster, h);
+	}
 	transactions_health(b->host.transactions, h);
 	misplaced_health(&b->front.misplaced, &b->host, h);
 	trash_health(&b->trash, h);

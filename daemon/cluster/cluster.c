@@ -335,6 +335,9 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 	case WIRE_STOP:
 		stop_on_message(c, p, &m->stop);
 		break;
+	case WIRE_PROBE:
+		probes_on_message(c, p, &m->probe);
+		break;
 	case WIRE_RAFT:
 		on_raft(c, p, &m->raft);
 		break;
@@ -457,6 +460,7 @@ static void on_event(struct cluster *c, const struct net_event *e)
 		p->stop_round = 0;
 		p->via = 0;
 		places_on_met(c, p);
+		probes_on_met(c, p);
 		c->told_node = 0;
 		cluster_send_state(c, p->node);
 		if (!is_mount(c))
@@ -732,9 +736,10 @@ int cluster_step(struct cluster *c)
 	r = quorum_step(host->meta, host->now_ms, c->mono_ms);
 	if (r)
 		return -EIO;
-	if (c->has_ended_sessions)
+	probes_step(c);
+	if (c->has_changed_brokers)
 		cluster_on_placed(c, NULL);
-	c->has_ended_sessions = false;
+	c->has_changed_brokers = false;
 	if (has_to_register(c) && cluster_register(c))
 		return -EIO;
 	if (versions_raise(c))
@@ -777,6 +782,7 @@ int64_t cluster_deadline(const struct cluster *c)
 		return c->mono_ms;
 
 	due = MIN(MIN(due, links_deadline(c)), parts_update_deadline(c->host->parts));
+	due = MIN(MIN(due, c->probes.due_ms), c->host->parts->lease.release_ms);
 	return MIN(due, c->mono_ms + c->o->config.session_timeout_ms / SESSION_SHARE);
 }
 

@@ -62,7 +62,9 @@ enum part_unfit cluster_unfit(const struct cluster *c, uint32_t node, const uint
 	if (node == c->self.node)
 		return find(&c->fitness, &part);
 	p = cluster_peer(c, node);
-	return p ? find(&p->fitness, &part) : PART_FIT;
+	if (!p)
+		return PART_FIT;
+	return find(&p->fitness, &part) ?: p->probe.is_on_probation ? PART_LAGGING : PART_FIT;
 }
 
 static bool is_empty(const struct fitness *f)
@@ -164,8 +166,10 @@ static void check_followers(const struct cluster *c, struct part_replica *pr)
 {
 	for (unsigned i = 0; c->has_unfit && replica_leads(&pr->r) && i < pr->r.set.cnt; i++) {
 		uint32_t node = pr->r.set.v[i].node;
+		enum part_unfit reason =
+			cluster_unfit(c, node, pr->part->topic->id, pr->part->number);
 
-		if (cluster_unfit(c, node, pr->part->topic->id, pr->part->number) >= PART_UNOPENED)
+		if (reason == PART_UNOPENED || reason == PART_STALLED)
 			replica_on_stuck(&pr->r, node);
 	}
 }
@@ -230,7 +234,7 @@ void fitness_step(struct cluster *c)
 	if (replace(c, &c->fitness, &own) ||
 	    (!is_empty(&c->fitness) && c->mono_ms - c->unfit_sent_ms >= REPEAT_MS))
 		broadcast(c);
-	c->has_unfit = !is_empty(&c->fitness);
+	c->has_unfit = !is_empty(&c->fitness) || c->probes.probation_cnt;
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		struct fitness *f = &c->peers[i].fitness;
 

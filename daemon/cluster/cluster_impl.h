@@ -6,6 +6,7 @@
 #define TOPICFS_DAEMON_CLUSTER_IMPL_H
 
 #include "daemon/cluster/cluster.h"
+#include "daemon/cluster/cluster_probes.h"
 #include "daemon/cluster/codec_queue.h"
 #include "daemon/cluster/sync_window.h"
 #include "daemon/cluster/wire.h"
@@ -131,6 +132,7 @@ struct peer {
 	/* cluster_delays.c: as a follower of this broker, and its last reported sync time */
 	uint64_t acknowledged_cnt, delay_us;
 	uint32_t sync_us;
+	struct probe_peer probe;
 	/* cluster_links.c */
 	int64_t met_ms, heard_ms; /* when it connected, and when it last sent a message directly */
 	int64_t readings_ms;	  /* when its last heartbeat arrived */
@@ -166,7 +168,7 @@ struct cluster {
 	uint16_t peer_hints[1024]; /* by a hash of the node ID: a probable index in `peers` */
 	uint64_t list_hash;
 	bool is_empty, founds;
-	bool has_ended_sessions;    /* and the partitions have not been updated yet */
+	bool has_changed_brokers;   /* a session or probation, which the partitions lack */
 	bool is_unregistered;	    /* registration was rejected: removed, or no disk space */
 	uint32_t awaited;	    /* bootstrap: the peer last logged as awaited */
 	char refused[SENTENCE_MAX]; /* a peer's rejection of our connection, or "" */
@@ -201,6 +203,7 @@ struct cluster {
 	bool awaits_raise;	  /* it does not register until the metadata has WIRE_OLDEST */
 	bool has_met_too_old;	  /* it has reached a broker below WIRE_OLDEST */
 	struct sync_window syncs; /* cluster_delays.c */
+	struct probes probes;
 	/* cluster_throttle.c */
 	struct throttle throttle;
 	uint64_t moves_counted_index;

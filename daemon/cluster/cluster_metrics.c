@@ -204,6 +204,7 @@ void cluster_metrics(struct cluster *c, struct buf *out)
 	put_partitions(c, out);
 	fitness_metrics(c, out);
 	delays_metrics(c, out);
+	probes_metrics(c, out);
 	put_brokers(c, out);
 	put_metadata(c, out);
 	put_rejected(c, out);

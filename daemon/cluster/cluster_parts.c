@@ -343,6 +343,11 @@ void parts_propose(struct cluster *c)
 	c->changes.err = 0;
 }
 
+static int64_t read_clock(void *ctx)
+{
+	return host_mono_us() / 1000;
+}
+
 static bool is_reachable(void *ctx, uint32_t node)
 {
 	return cluster_is_reachable(cluster_of(ctx), node);
@@ -383,9 +388,10 @@ static bool confirm(void *ctx)
 
 /* ---- Applying the metadata ---- */
 
-static void fill_set(const struct metadata *md, const struct metadata_topic *mt, uint32_t number,
+static void fill_set(const struct cluster *c, const struct metadata_topic *mt, uint32_t number,
 		     struct replica_set *ret)
 {
+	const struct metadata *md = host_metadata(c->host);
 	const struct metadata_partition *mp = &mt->partitions[number];
 
 	*ret = (struct replica_set){ .leader = mp->leader,
@@ -408,6 +414,8 @@ static void fill_set(const struct metadata *md, const struct metadata_topic *mt,
 						     .is_marked = mp->marked >> i & 1,
 						     .has_synced = mp->has_synced >> i & 1,
 						     .is_live = b && b->is_live };
+		ret->v[i].is_lagging =
+			mp->leader == c->self.node && probes_is_on_probation(c, mp->replicas[i]);
 		ret->v[i].is_moving = mp->leaving && !((mp->joined | mp->leaving) >> i & 1);
 	}
 }
@@ -426,12 +434,13 @@ static bool get_placement(void *ctx, const struct be_partition *p, struct replic
 
 	if (!mt || !mt->partitions || is_outdated(host))
 		return false;
-	fill_set(md, mt, p->number, ret);
+	fill_set(host->cluster, mt, p->number, ret);
 	return true;
 }
 
 void cluster_part_events(struct part_events *events)
 {
+	events->mono_ms = read_clock;
 	events->ask = send_fetch;
 	events->give = send_records;
 	events->send = send_append;
@@ -473,7 +482,7 @@ static void place(struct cluster *c, struct be_topic *t, uint32_t first, uint32_
 		p->is_elsewhere = !metadata_replica(mp, c->self.node);
 		if (p->is_elsewhere && part_on_dormant(p, mp->leader, mp->epoch))
 			continue;
-		fill_set(md, mt, i, &s);
+		fill_set(c, mt, i, &s);
 		/* Without memory, the replica stays out of sync until the next change. */
 		if (part_on_set(p, c->host->incarnation, &s))
 			return;
@@ -531,7 +540,7 @@ void parts_on_insync(void *ctx, const struct metadata_cmd *cmd)
 
 void cluster_on_session_ended(struct cluster *c)
 {
-	c->has_ended_sessions = true;
+	c->has_changed_brokers = true;
 }
 
 void cluster_on_elected(struct cluster *c, struct be_topic *t, uint32_t partition)

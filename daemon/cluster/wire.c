@@ -64,6 +64,23 @@ static void get_everywhere(struct cursor *c, struct wire_everywhere *ret)
 	ret->applied = cur_get_le64(c);
 }
 
+void wire_put_probe(struct buf *b, const struct wire_probe *p)
+{
+	buf_put_u8(b, WIRE_PROBE);
+	buf_put_le64(b, p->incarnation);
+	buf_put_le64(b, p->round);
+	buf_put_le64(b, (uint64_t)p->sent_ms);
+	buf_put_le64(b, p->last_index);
+}
+
+static void get_probe(struct cursor *c, struct wire_probe *ret)
+{
+	ret->incarnation = cur_get_le64(c);
+	ret->round = cur_get_le64(c);
+	ret->sent_ms = (int64_t)cur_get_le64(c);
+	ret->last_index = cur_get_le64(c);
+}
+
 void wire_put_stop(struct buf *b, const struct wire_stop *s)
 {
 	buf_put_u8(b, WIRE_STOP);
@@ -766,6 +783,9 @@ int wire_get(const void *data, size_t len, struct wire_message *ret)
 		break;
 	case WIRE_EVERYWHERE:
 		get_everywhere(&c, &ret->everywhere);
+		break;
+	case WIRE_PROBE:
+		get_probe(&c, &ret->probe);
 		break;
 	case WIRE_STOP:
 		get_stop(&c, &ret->stop);

@@ -49,6 +49,7 @@ enum wire_kind {
 	WIRE_COMPRESSED, /* WIRE_RECORDS or WIRE_APPEND with compressed data: wire_compressed.h */
 	WIRE_STOP,	 /* to all brokers: the sender plans to stop; or the reply */
 	WIRE_TRIMMED,	 /* the response to WIRE_TRIM: the log start */
+	WIRE_PROBE,	 /* to a broker: a request for an immediate response; or the response */
 	WIRE_KIND_END,
 };
 
@@ -95,6 +96,14 @@ struct wire_stop {
 	uint32_t round; /* numbers the planned stops of a broker process; a reply repeats it */
 };
 
+/* A response repeats the request, and adds last_index. */
+struct wire_probe {
+	uint64_t incarnation; /* the requester's run */
+	uint64_t round;	      /* 0: it is only for the read lease */
+	int64_t sent_ms;      /* the requester's monotonic clock */
+	uint64_t last_index;  /* of the metadata log; 0 in a request */
+};
+
 struct wire_partition {
 	uint8_t topic_id[16];
 	uint32_t partition;
@@ -120,6 +129,7 @@ struct wire_message {
 		struct wire_session session;
 		struct wire_everywhere everywhere;
 		struct wire_stop stop;
+		struct wire_probe probe;
 		struct raft_message raft;
 	};
 	struct wire_partition part; /* for messages about a partition */
@@ -159,6 +169,7 @@ void wire_put_state(struct buf *b, const struct wire_state *s);
 void wire_put_session(struct buf *b, const struct wire_session *s);
 void wire_put_everywhere(struct buf *b, const struct wire_everywhere *e);
 void wire_put_stop(struct buf *b, const struct wire_stop *s);
+void wire_put_probe(struct buf *b, const struct wire_probe *p);
 void wire_put_raft(struct buf *b, const struct raft_message *m);
 /* The command follows. */
 void wire_put_fetch(struct buf *b, const struct wire_partition *p, const struct replica_fetch *f);

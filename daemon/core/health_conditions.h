@@ -71,7 +71,7 @@
 	X(DISK_SLOW, "disk-slow", WARNING, \
 	  "use a faster disk, or limit the producers with quotas") \
 	X(BROKER_SLOW, "broker-slow", WARNING, \
-	  "check that disk and whatever else uses it, or drain the broker") \
+	  "check that machine's disk, load and network, or drain the broker") \
 	X(USER_THROTTLED, "user-throttled", WARNING, \
 	  "raise the rate in cluster/quotas, unless the delay is intended") \
 	X(REPLICA_UNOPENED, "replica-unopened", WARNING, \

@@ -307,7 +307,8 @@ bool request_barrier(struct request *r, const struct be_partition *p)
 {
 	struct parts *parts = r->host->parts;
 
-	if (r->is_sure || ((!p->replica || part_is_led(p)) && !part_has_promises(p)) ||
+	if (r->is_sure ||
+	    ((!p->replica || part_is_led(p)) && !part_has_promises(p) && parts_hold_lease(parts)) ||
 	    parts_are_sure(parts, p->topic, true))
 		return false;
 	/* One barrier covers the request's other topics too. */

@@ -327,6 +327,10 @@
 		  " process") \
 	X(replica_lag_ms, "replica.lag.time.max.ms", AS_NUM(MS, 1, INT32_MAX, 10000), \
 	  .help = "Remove a replica from the ISR after it lags for this long") \
+	X(broker_lag_ms, "broker.lag.time.max.ms", AS_NUM(MS, 0, INT32_MAX, 100), \
+	  .page = "../operations/troubleshooting.md#publishing-is-slow", \
+	  .help = "Continue without a broker that responds this much later than the others" \
+		  " (0: never)") \
 	X(replica_compression, "replica.compression.enable", \
 	  AS_CHOICE(COMPRESS_BETWEEN_RACKS, "false", "true", "auto"), \
 	  .page = "../operations/scaling.md#compression-between-brokers", \

@@ -1,6 +1,7 @@
 #include "replication/core/replica.h"
 
 #include <errno.h>
+#include <stddef.h>
 
 /* A proposal may be lost, so it is repeated at this interval. */
 #define REPEAT_MS 500
@@ -14,6 +15,13 @@ static int find_member(const struct replica_set *s, uint32_t node)
 		if (s->v[i].node == node)
 			return (int)i;
 	return -1;
+}
+
+const struct replica_member *replica_member(const struct replica_set *s, uint32_t node)
+{
+	const int i = find_member(s, node);
+
+	return i < 0 ? NULL : &s->v[i];
 }
 
 /* Checks the invariants that hold after every event. */
@@ -64,6 +72,18 @@ static bool is_full(const struct replica *r, unsigned i)
 static bool is_spare(const struct replica *r, unsigned i)
 {
 	return replica_sound_cnt(r) - is_healthy(r, i) >= r->set.min_insync;
+}
+
+/* Probation leaves at least this many healthy members in the ISR. */
+static unsigned least_members(const struct replica *r)
+{
+	return MAX(r->set.min_insync, r->set.cnt / 2 + 1);
+}
+
+/* Whether a replica outside the ISR is on probation, and the partition can do without it. */
+static bool is_shunned(const struct replica *r, unsigned i)
+{
+	return r->set.v[i].is_lagging && replica_sound_cnt(r) >= least_members(r);
 }
 
 /* A new leader may know a lower high watermark than its predecessor reported. It reports none until
@@ -155,7 +175,11 @@ static void advance_watermark(struct replica *r)
 		bool is_member = m->in_sync || p->is_pending;
 
 		in_sync += m->in_sync;
-		if (m->node == r->self || (!is_member && (!m->is_live || p->is_late || p->is_full)))
+		if (m->node == r->self)
+			continue;
+		if (m->is_leased)
+			end = MIN(end, p->end);
+		if (!is_member && (!m->is_live || p->is_late || p->is_full || is_shunned(r, i)))
 			continue;
 		end = MIN(end, is_member ? p->end : p->stable);
 		stable = MIN(stable, p->stable);
@@ -197,7 +221,7 @@ bool replica_set_equals(const struct replica_set *a, const struct replica_set *b
 
 		if (x->node != y->node || x->incarnation != y->incarnation ||
 		    x->in_sync != y->in_sync || x->is_marked != y->is_marked ||
-		    x->is_live != y->is_live)
+		    x->is_live != y->is_live || x->is_lagging != y->is_lagging)
 			return false;
 	}
 	return true;
@@ -293,6 +317,17 @@ void replica_on_set(struct replica *r, const struct replica_set *s, struct repli
 	check(r);
 }
 
+bool replica_end_leases(struct replica *r)
+{
+	bool had_some = false;
+
+	for (unsigned i = 0; i < r->set.cnt; i++) {
+		had_some |= r->set.v[i].is_leased;
+		r->set.v[i].is_leased = false;
+	}
+	return had_some;
+}
+
 void replica_on_log(struct replica *r, int64_t start, int64_t end, int64_t stable)
 {
 	PRE(start >= 0 && start <= end && stable <= end);
@@ -368,7 +403,7 @@ bool replica_is_unsure(const struct replica *r)
 
 int replica_check(const struct replica *r, unsigned *ret_insync)
 {
-	unsigned with_space = 0, full = 0;
+	unsigned with_space = 0, full = 0, returning = 0;
 
 	if (!replica_leads(r))
 		return -EHOSTUNREACH;
@@ -377,10 +412,13 @@ int replica_check(const struct replica *r, unsigned *ret_insync)
 
 		with_space += is_healthy(r, i) && !is_full(r, i);
 		full += m->is_live && is_full(r, i);
+		returning += m->is_lagging && !m->in_sync && !is_full(r, i);
 	}
 	*ret_insync = replica_sound_cnt(r);
 	if (with_space >= r->set.min_insync)
 		return r->is_full ? -EAGAIN : 0;
+	if (with_space + returning >= r->set.min_insync)
+		return -EAGAIN;
 	return with_space + full >= r->set.min_insync ? -ENOSPC : -EROFS;
 }
 
@@ -491,9 +529,10 @@ static bool is_to_join(const struct replica *r, unsigned i)
 {
 	const struct replica_member *m = &r->set.v[i];
 	const struct replica_peer *p = &r->peers[i];
+	const bool is_wanted =
+		m->in_sync ? m->is_marked : (!p->is_full || !is_spare(r, i)) && !is_shunned(r, i);
 
-	return p->is_pending || ((m->in_sync ? m->is_marked : !p->is_full || !is_spare(r, i)) &&
-				 m->is_live && has_caught_up(r, i));
+	return p->is_pending || (is_wanted && m->is_live && has_caught_up(r, i));
 }
 
 /* Returns the members that should leave the ISR, as bits. Enough healthy ones remain. */
@@ -507,6 +546,12 @@ static unsigned find_dropped(const struct replica *r)
 		    left - is_healthy(r, i) < r->set.min_insync)
 			continue;
 		left -= is_healthy(r, i);
+		dropped |= 1U << i;
+	}
+	for (unsigned i = 0; i < r->set.cnt && left > least_members(r); i++) {
+		if (!r->set.v[i].is_lagging || !is_healthy(r, i) || dropped >> i & 1)
+			continue;
+		left--;
 		dropped |= 1U << i;
 	}
 	return dropped;
@@ -539,7 +584,7 @@ static unsigned find_successor(const struct replica *r)
 {
 	unsigned successor = r->set.cnt, insync;
 
-	if (replica_check(r, &insync) != -EAGAIN)
+	if (!r->is_full || replica_check(r, &insync) != -EAGAIN)
 		return successor;
 	for (unsigned i = r->set.cnt; i-- > 0;)
 		if (is_healthy(r, i) && !is_full(r, i) && r->peers[i].end >= 0)

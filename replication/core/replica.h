@@ -40,7 +40,7 @@
 struct replica_set {
 	uint32_t leader;  /* node; 0: none */
 	int32_t epoch;	  /* rises with each leader, and when a replica is added */
-	uint32_t version; /* rises with each change of v, except for is_live */
+	uint32_t version; /* rises with each change of v, except for is_live and is_lagging */
 	unsigned min_insync;
 	unsigned cnt;
 	struct replica_member {
@@ -51,7 +51,9 @@ struct replica_set {
 		bool is_marked;	 /* it may have lost records, and has not caught up since */
 		bool has_synced; /* it is marked, but has kept all that it had synced */
 		bool is_live;
-		bool is_moving; /* it replaces a leaving replica, and has never been in sync */
+		bool is_lagging; /* this broker has put it on probation */
+		bool is_leased;	 /* it has left the ISR, and its readers may not know that yet */
+		bool is_moving;	 /* it replaces a leaving replica, and has never been in sync */
 	} v[REPLICA_MAX];
 	bool awaits_flush;    /* the metadata waits for REPLICA_FLUSHED */
 	bool elects_survivor; /* members with has_synced may be elected without the others */
@@ -158,6 +160,11 @@ void replica_init(struct replica *r, uint32_t self, uint64_t incarnation, int64_
 void replica_on_set(struct replica *r, const struct replica_set *s, struct replica_peer *peers,
 		    int64_t now_ms);
 
+/* Clears is_leased. Returns whether a member had it. */
+bool replica_end_leases(struct replica *r);
+
+/* Returns NULL if the node has no replica. */
+const struct replica_member *replica_member(const struct replica_set *s, uint32_t node);
 bool replica_set_equals(const struct replica_set *a, const struct replica_set *b);
 /* Whether enough replicas are in sync. If not, the leader's high watermark may be too low. */
 bool replica_set_can_commit(const struct replica_set *s);
@@ -196,7 +203,8 @@ bool replica_is_unsure(const struct replica *r);
  *
  *   -EROFS         too few replicas are in sync; *ret_insync is their number
  *   -ENOSPC        there are enough replicas, but too many have a full disk
- *   -EAGAIN        the local disk is full, and another replica is about to become leader
+ *   -EAGAIN        the local disk is full, and another replica is about to become leader; or
+ *                  a replica on probation is needed, and may be about to rejoin
  *   -EHOSTUNREACH  this broker is not the leader
  */
 MUST_CHECK int replica_check(const struct replica *r, unsigned *ret_insync);

@@ -92,6 +92,9 @@ static void put(const struct wire_message *m, struct buf *b)
 	case WIRE_SIZES:
 		wire_put_kind(b, m->kind);
 		break;
+	case WIRE_PROBE:
+		wire_put_probe(b, &m->probe);
+		break;
 	case WIRE_STOP:
 		wire_put_stop(b, &m->stop);
 		break;

@@ -81,11 +81,15 @@ class Node:
         return f"{self.mnt}/{name}"
 
     def start(self, **how) -> None:
+        argv = list(self.argv)
+        # On a busy test machine, a probation would move leaders that the case has placed.
+        if argv[:2] == [TOPICFS, "broker"]:
+            argv[2:2] = ["--set", "broker.lag.time.max.ms=0"]
         os.makedirs(self.data, exist_ok=True)
         os.makedirs(self.mnt, exist_ok=True)
         with open(self.log, "ab") as log:
             self.begin = log.tell()
-            self.process = subprocess.Popen(self.argv, stderr=log, stdin=subprocess.DEVNULL,
+            self.process = subprocess.Popen(argv, stderr=log, stdin=subprocess.DEVNULL,
                                             group=self.group, **how)
 
     def said(self) -> str:

@@ -6,7 +6,7 @@ rule_scripts := $(addprefix tests/sim/rules/, tier_rules.c queue_rules.c transac
 	sequence_rules.c fsync_rules.c commit_rules.c visibility_rules.c pause_rules.c \
 	epoch_rules.c skip_rules.c replica_rules.c flush_rules.c trim_rules.c survivor_rules.c \
 	expiry_rules.c group_rules.c repair_rules.c address_rules.c key_ttl_rules.c \
-	key_erasure_rules.c redrive_rules.c quorum_rules.c)
+	key_erasure_rules.c redrive_rules.c quorum_rules.c probation_rules.c)
 # Several whole brokers with simulated programs. A new simulation usually belongs here.
 simprograms_TESTS := $(addprefix tests/sim/, cluster.c known.c growth.c exactly_once.c \
 	coordinators.c producer_shards.c steps.c links.c idle.c transaction_shards.c clocks.c \

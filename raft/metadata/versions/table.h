@@ -72,7 +72,8 @@
 	X(WIRE_UNFIT, 9) \
 	X(WIRE_COMPRESSED, 9) \
 	X(WIRE_STOP, 9) \
-	X(WIRE_TRIMMED, 10)
+	X(WIRE_TRIMMED, 10) \
+	X(WIRE_PROBE, 13) /* "Partitions continue without a broker that is paused or has a slow link" */
 
 /* enum forwarded_kind */
 #define FORWARDED_VERSIONS(X) \

@@ -1,0 +1,220 @@
+/* Checks that the cluster continues without a broker that responds late, and that such a broker
+ * never shows an old end. */
+#include "tests/sim/rules/simrules.h"
+
+#include "daemon/cluster/cluster_impl.h"
+
+#include <fcntl.h>
+
+#define TOPIC "t"
+#define SESSION_MS 4000
+#define PAUSE_US 2000000
+/* The round trips of the start are forgotten by then. */
+#define WARM_UP_US 10000000
+
+/* The broker that is slowed down is not the controller. It leads one partition, and follows
+ * `healthy` in another. */
+static unsigned slow, healthy, other, led, followed;
+static char record[4096];
+
+static const struct cluster *cluster_of(struct program *p, unsigned i)
+{
+	return p->c->fleet.v[i].m.fs->host->cluster;
+}
+
+static bool is_member(struct program *p, unsigned partition)
+{
+	return script_copy(p->c, TOPIC, partition, slow) == IN_SYNC;
+}
+
+static bool is_paused(struct program *p)
+{
+	return p->c->fleet.now_us < p->c->fleet.v[slow].held_us;
+}
+
+static void store_on(struct program *p, unsigned broker, unsigned partition, const char *text)
+{
+	const char name[] = { (char)('0' + partition), '\0' };
+
+	MUST(p, !program_open(p, &p->c->fleet.v[broker], TOPIC, name, O_WRONLY));
+	MUST(p, !program_write(p, text, strlen(text)) && !program_fsync(p));
+	program_close(p);
+}
+
+static void store(struct program *p, unsigned partition)
+{
+	store_on(p, healthy, partition, "b\n");
+}
+
+static void set_up(struct program *p)
+{
+	script_make_topic(p, TOPIC, 3);
+	for (unsigned i = 0; i < 3; i++) {
+		p->c->fleet.v[i].options.config.session_timeout_ms = SESSION_MS;
+		other = cluster_of(p, i)->leads ? i : other;
+	}
+	slow = (other + 1) % 3;
+	healthy = (other + 2) % 3;
+	for (unsigned k = 0; k < 3; k++) {
+		led = script_leader(p->c, TOPIC, k) == slow ? k : led;
+		followed = script_leader(p->c, TOPIC, k) == healthy ? k : followed;
+		store_on(p, healthy, k, "a\n");
+	}
+	program_sleep(p, WARM_UP_US);
+}
+
+static void pause_and_store(struct program *p)
+{
+	fleet_hold(&p->c->fleet.v[slow], 0, PAUSE_US);
+	store(p, followed);
+	MUST(p, is_paused(p) && !is_member(p, followed));
+}
+
+static int read_slow(struct program *p)
+{
+	const char path[] = { TOPIC[0], '/', (char)('0' + followed), '\0' };
+	struct buf b = { 0 };
+	const int r = script_cat(p, slow, NODE_TOPICS, path, &b);
+
+	MUST(p, r || (b.len == 4 && !memcmp(b.data, "a\nb\n", 4)));
+	buf_fini(&b);
+	return r;
+}
+
+static void a_paused_broker_delays_nothing(struct program *p)
+{
+	pause_and_store(p);
+	store(p, led);
+	MUST(p, is_paused(p));
+	for (unsigned k = 0; k < 3; k++)
+		MUST(p, !is_member(p, k));
+	MUST(p, !read_slow(p));
+	UNTIL(p, script_end_of(p->c, TOPIC, followed, slow) == 2);
+	WHILE_MS(p, 3000, !is_member(p, followed));
+	/* It keeps up now, but a commit still does not wait for it. */
+	store(p, followed);
+	fleet_hold(&p->c->fleet.v[slow], 0, 50000);
+	store(p, followed);
+	MUST(p, is_paused(p));
+	UNTIL(p, is_member(p, followed) && script_leader(p->c, TOPIC, led) == slow);
+	MUST(p, !cluster_of(p, slow)->probes.probations);
+}
+
+static void an_isolated_broker_shows_no_old_end(struct program *p)
+{
+	script_isolate(p->c, slow, true);
+	store(p, followed);
+	MUST(p, !cluster_of(p, slow)->host->parts->has_no_quorum);
+	MUST(p, read_slow(p) == -EHOSTUNREACH);
+}
+
+static void writer(struct program *p)
+{
+	store(p, followed);
+}
+
+static void commits_wait_for_the_lease(struct program *p)
+{
+	const struct be_partition *part =
+		host_topic_find(cluster_of(p, healthy)->host, TOPIC)->parts[followed];
+
+	script_isolate(p->c, slow, true);
+	simcluster_program(p->c, writer, 0);
+	UNTIL(p, !is_member(p, followed));
+	WHILE_MS(p, LEASE_MS - 1, part->log->watermark == 1);
+	UNTIL(p, part->log->watermark == 2);
+}
+
+static void expect_no_drop(struct program *p, const char *config)
+{
+	MUST(p, !program_config(p, &p->c->fleet.v[healthy], TOPIC, config));
+	program_sleep(p, SETTLE_US);
+	MUST(p, is_member(p, followed));
+	fleet_hold(&p->c->fleet.v[slow], 0, PAUSE_US);
+	store(p, followed);
+	MUST(p, !is_paused(p) && cluster_of(p, healthy)->probes.probations);
+}
+
+static void min_insync_replicas_remain(struct program *p)
+{
+	expect_no_drop(p, "min.insync.replicas=3\n");
+}
+
+static void a_majority_remains(struct program *p)
+{
+	char text[64];
+
+	snprintf(text, sizeof(text), "reassign " TOPIC " %u %u,%u\n", followed, healthy + 1,
+		 slow + 1);
+	MUST(p, !program_config(p, &p->c->fleet.v[healthy], TOPIC, "replication.factor=2\n"));
+	program_sleep(p, SETTLE_US);
+	MUST(p, !program_administer(p, "control", text));
+	UNTIL(p, script_copy(p->c, TOPIC, followed, other) == NO_COPY &&
+			 script_leader(p->c, TOPIC, followed) == healthy);
+	expect_no_drop(p, "min.insync.replicas=1\n");
+}
+
+static void a_needed_broker_returns_at_once(struct program *p)
+{
+	pause_and_store(p);
+	UNTIL(p, !is_paused(p));
+	simcluster_kill(p->c, other, false);
+	UNTIL(p, !metadata_find_broker(script_metadata(p->c), other + 1)->is_live);
+	store(p, followed);
+	MUST(p, is_member(p, followed) && cluster_of(p, healthy)->probes.probation_cnt);
+}
+
+static void loader(struct program *p)
+{
+	for (unsigned i = 0; i < 40; i++)
+		store_on(p, p->number % 3, p->number / 3 % 3, record);
+}
+
+static void expect_no_probation(struct program *p)
+{
+	struct program *loaders[18];
+
+	memset(record, 'x', sizeof(record) - 2);
+	record[sizeof(record) - 2] = '\n';
+	for (unsigned i = 0; i < ARRAY_CNT(loaders); i++)
+		loaders[i] = simcluster_program(p->c, loader, i);
+	for (unsigned i = 0; i < ARRAY_CNT(loaders); i++)
+		UNTIL(p, loaders[i]->is_done);
+	for (unsigned i = 0; i < 3; i++)
+		MUST(p, !cluster_of(p, i)->probes.probations);
+}
+
+static void full_load_is_no_reason(struct program *p)
+{
+	simnet_set_links(p->c->fleet.net, 200, 300);
+	expect_no_probation(p);
+}
+
+static void slow_links_everywhere_are_no_reason(struct program *p)
+{
+	simnet_set_links(p->c->fleet.net, 90000, 0);
+	expect_no_probation(p);
+}
+
+static void a_slow_drive_is_no_reason(struct program *p)
+{
+	fleet_slow_disk(&p->c->fleet.v[slow], 1000);
+	expect_no_probation(p);
+}
+
+static const struct script all[] = {
+	RULE(a_paused_broker_delays_nothing, 3),
+	RULE(an_isolated_broker_shows_no_old_end, 3),
+	RULE(commits_wait_for_the_lease, 3),
+	RULE(min_insync_replicas_remain, 3),
+	RULE(a_majority_remains, 3),
+	RULE(a_needed_broker_returns_at_once, 3),
+	RULE(full_load_is_no_reason, 3),
+	RULE(slow_links_everywhere_are_no_reason, 3),
+	RULE(a_slow_drive_is_no_reason, 3),
+};
+
+int main(int argc, char **argv)
+{
+	return rules_main(argc, argv, all, ARRAY_CNT(all), set_up);
+}
