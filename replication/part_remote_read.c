@@ -265,11 +265,12 @@ static bool is_surplus(const struct part_far *far, const struct question *q)
 	       all->mono_ms - q->used_ms >= KEY_KEPT_MS + 4 * q->took_ms;
 }
 
-static void step_request(struct part_far *far, struct question *q)
+static void step_request(struct part_far *far, struct question *q, int64_t paused_ms)
 {
 	struct parts *all = all_of(far);
 	bool is_recent = all->mono_ms - q->used_ms < RECENT_MS;
 
+	q->since_ms += paused_ms;
 	if (!q->is_done && !q->is_slow && all->mono_ms - q->since_ms >= PARTS_STATUS_MS) {
 		q->is_slow = true;
 		wake(far, q);
@@ -317,14 +318,14 @@ static void deactivate(struct part_far *far)
 	remote_batch_release(&far->decoded);
 }
 
-void part_far_step(struct parts *all)
+void part_far_step(struct parts *all, int64_t paused_ms)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &all->fars) {
 		struct part_far *far = LIST_ENTRY(pos, struct part_far, link);
 		bool has_some = has_readers(far->part);
 
 		LIST_FOREACH_SAFE(at, next, &far->requests)
-			step_request(far, LIST_ENTRY(at, struct question, link));
+			step_request(far, LIST_ENTRY(at, struct question, link), paused_ms);
 		if (has_some)
 			watch(far);
 		else if (list_is_empty(&far->requests))

@@ -458,8 +458,9 @@ void part_far_restore(struct be_partition *p);
 MUST_CHECK int part_far_begin(struct be_partition *p, bool has_view);
 /* Ends remote reads, for a switch to local reads or a deletion. Harmless if reads are local. */
 void part_far_free(struct be_partition *p);
-/* Sends the requests that are due, and starts a new round. */
-void part_far_step(struct parts *all);
+/* Sends the requests that are due, and starts a new round. A pause of this process since the last
+ * call does not count toward their timeouts. */
+void part_far_step(struct parts *all, int64_t paused_ms);
 /* Fails all pending requests. */
 void part_far_give_up(struct parts *all);
 /* Call periodically. Keeps the view up to date while readers wait for new records. */

@@ -126,6 +126,7 @@ bool parts_are_late(const struct parts *all)
 void parts_replica_step(struct parts *all, int64_t mono_us)
 {
 	const uint64_t out_bytes = all->copies.out_bytes;
+	const int64_t paused_ms = MAX(mono_us / 1000 - all->mono_ms - PARTS_STATUS_MS, 0);
 
 	all->mono_ms = mono_us / 1000;
 	all->mono_us = mono_us;
@@ -144,6 +145,6 @@ void parts_replica_step(struct parts *all, int64_t mono_us)
 	/* The updates then share the packets of the records. */
 	if (all->copies.out_bytes != out_bytes || all->mono_ms >= parts_update_deadline(all))
 		parts_send_updates(all);
-	part_far_step(all);
+	part_far_step(all, paused_ms);
 	parts_confirm_step(all);
 }

@@ -57,7 +57,7 @@ static void run_round(struct world *w, int64_t after_ms)
 	w->timers.now_ms = w->mono_ms;
 	parts_step(w->all);
 	timers_run(&w->timers);
-	part_far_step(w->all);
+	part_far_step(w->all, 0);
 }
 
 /* Responds to the last request, with a view from offset 0 to `end`. */
