@@ -14,8 +14,7 @@
 /* A broker's sender is kept for at least this long, and for this many records. */
 #define BROKER_KEEP_MS 60000
 #define BROKER_KEEP_RECORDS 1000
-/* A horizon is too late by the delay of its report. It is also unlimited until the first report
- * after the coordinators' logs were created. */
+/* A horizon is too late by the delay of its report. */
 #define HORIZON_DELAY_MS 10000
 
 /* ---- The snapshot file ---- */

@@ -264,7 +264,7 @@ bool horizons_have_passed(struct horizons *all, struct host *host, uint64_t inde
 
 void horizons_tick(struct horizons *all, struct host *host, int64_t mono_ms)
 {
-	int64_t oldest_ms = INT64_MAX;
+	int64_t oldest_ms;
 
 	if (!host->ready || !has_coordinators(host) || (!host->cluster && !all->is_hurried) ||
 	    !timers_is_due(&host->timers, all->due_ms))
@@ -273,6 +273,8 @@ void horizons_tick(struct horizons *all, struct host *host, int64_t mono_ms)
 	all->due_ms = mono_ms + REPORT_MS;
 	if (host->cluster)
 		timers_wake_at(&host->timers, all->due_ms);
+	/* The coordinators' logs may be created before the next report. */
+	oldest_ms = store_steady_ms(host->store);
 	for (unsigned kind = 0; kind < HORIZON_KIND_CNT; kind++)
 		oldest_ms = MIN(oldest_ms, advance(all, host, kind, mono_ms));
 	if (host->cluster)
