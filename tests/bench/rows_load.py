@@ -5,7 +5,7 @@ from rows_kafka import Kafka, Topicfs
 from rows_scaling import touch_memory
 from sides import Failed
 
-SECONDS = 2
+SECONDS, PACED_SECONDS = 2, 6
 PAGE_CACHE = 1200 << 20
 # A run is repeated if a virtual machine's host has withheld this much CPU time.
 STOLEN_MAX_S, ATTEMPTS = 0.025, 20
@@ -42,7 +42,19 @@ def rows(bench, preexec, Row, Metric):
                     return {"tail": sorted(p99s)[-2], "repeated": attempt - 4}
         raise Failed("the host has paused the machine in nearly every run")
 
+    def paced(size, *settings):
+        touch_memory(PAGE_CACHE)
+        with Topicfs(bench, preexec, size, settings=settings) as server:
+            return server.franz_go(server.client, PACED_SECONDS, ["paced"])
+
+    def paced_row(key, title, size):
+        arms = {"topicfs": lambda: paced(size), "unsynced": lambda: paced(size, "log.sync=false")}
+        return Row(key, "load", arms, [Metric(title + ": p95 of publishing at 30 MB/s", "paced_p95",
+                                              "ns", under="unsynced", most=3)], rounds=5)
+
     return [
+        paced_row("load-paced-one", "one broker", 1),
+        paced_row("load-paced-three", "three brokers on one disk", 3),
         Row("load-p99", "load", {"topicfs": second_worst_p99}, [
             Metric("end-to-end p99, in four of five runs", "tail", "ns", under=None, limit=50e6),
             Metric("  runs repeated because the host paused the machine", "repeated", "",

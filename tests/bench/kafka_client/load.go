@@ -90,3 +90,30 @@ func fanOut(name string, codec kgo.CompressionCodec) {
 	slices.Sort(all)
 	results[name+"_p99"] = float64(all[len(all)*99/100].Nanoseconds())
 }
+
+// paced stores the p95 of publishing 30 MB/s to 16 partitions. A latency counts from the time at
+// which its record was due, so a pause of the server cannot hide by delaying the producer.
+func paced(name string) {
+	const rate, warmUp = 30000, 2 * 30000
+	topic, drop := newTopic(16)
+	defer drop()
+	count, values := warmUp+int(rate**seconds), newValues(1000, 4096)
+	producer := newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(time.Millisecond),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(200000))
+	defer producer.Close()
+	took, start := make([]time.Duration, count), time.Now()
+	for n := range count {
+		due := start.Add(time.Duration(n) * time.Second / rate)
+		time.Sleep(time.Until(due))
+		key := binary.BigEndian.AppendUint64(nil, uint64(n))
+		producer.Produce(ctx, &kgo.Record{Key: key, Value: values[n%len(values)]},
+			func(_ *kgo.Record, err error) {
+				must(err)
+				took[n] = time.Since(due)
+			})
+	}
+	must(producer.Flush(ctx))
+	took = took[warmUp:]
+	slices.Sort(took)
+	results[name+"_p95"] = float64(took[len(took)*95/100].Nanoseconds())
+}

@@ -243,6 +243,7 @@ func main() {
 		{"latency100", func(name string) { latency(name, 100) }},
 		{"load_plain", func(name string) { fanOut(name, kgo.NoCompression()) }},
 		{"load_lz4", func(name string) { fanOut(name, kgo.Lz4Compression()) }},
+		{"paced", paced},
 		{"light_produce", lightProduce.run},
 		{"light_single", lightSingle.run},
 		{"batches16", lightBatches(16).run},
