@@ -532,7 +532,8 @@ static bool is_to_join(const struct replica *r, unsigned i)
 	const bool is_wanted =
 		m->in_sync ? m->is_marked : (!p->is_full || !is_spare(r, i)) && !is_shunned(r, i);
 
-	return p->is_pending || (is_wanted && m->is_live && has_caught_up(r, i));
+	/* During a lease, a replica seems to have caught up because nothing is committed. */
+	return p->is_pending || (is_wanted && m->is_live && !m->is_leased && has_caught_up(r, i));
 }
 
 /* Returns the members that should leave the ISR, as bits. Enough healthy ones remain. */

@@ -639,6 +639,8 @@ static void lose_two_of_five(struct program *p, bool is_far)
 {
 	struct simcluster *c = p->c;
 
+	/* The topic syncs until then. */
+	UNTIL(p, !c->known.parts[T].slack);
 	if (!is_far) {
 		simcluster_kill(c, CONTROLLER, false);
 		UNTIL(p, !c->known.incarnations[CONTROLLER]);

@@ -178,6 +178,9 @@ static void an_append_takes_two_messages_per_follower(struct program *p)
 	const unsigned cnt = 50;
 	uint64_t sent;
 
+	/* The number of probes depends on the time, and not on the appends. */
+	for (unsigned i = 0; i < c->cnt; i++)
+		c->fleet.v[i].options.config.broker_lag_ms = 0;
 	begin(p, 1, 0);
 	simnet_set_links(c->fleet.net, 100, 0);
 	program_sleep(p, 11000000);

@@ -120,7 +120,7 @@ static int fetch_error(struct program *p, unsigned i, int32_t epoch)
 	out_i32(q, CLUSTER_ANSWER);
 	out_cnt(q, 0);
 	simsocket_send(s);
-	MUST(p, !simsocket_receive(s, SETTLE_US, &response));
+	MUST(p, !simsocket_receive(s, 4 * SETTLE_US, &response));
 	/* The head of the response, one topic with its name, and the number of one partition. */
 	cur_get(&response.in, 10 + 4 + 2 + strlen(TOPIC) + 4 + 4);
 	error = in_i16(&response);

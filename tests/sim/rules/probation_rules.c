@@ -140,17 +140,25 @@ static void min_insync_replicas_remain(struct program *p)
 	expect_no_drop(p, "min.insync.replicas=3\n");
 }
 
-static void a_majority_remains(struct program *p)
+/* Leaves the partition `followed` with its leader, and with `slow` if cnt is 2. */
+static void keep_replicas(struct program *p, unsigned cnt)
 {
 	char text[64];
 
-	snprintf(text, sizeof(text), "reassign " TOPIC " %u %u,%u\n", followed, healthy + 1,
-		 slow + 1);
-	MUST(p, !program_config(p, &p->c->fleet.v[healthy], TOPIC, "replication.factor=2\n"));
+	snprintf(text, sizeof(text), "replication.factor=%u\n", cnt);
+	MUST(p, !program_config(p, &p->c->fleet.v[healthy], TOPIC, text));
 	program_sleep(p, SETTLE_US);
+	snprintf(text, sizeof(text), "reassign " TOPIC " %u %u%s%.0u\n", followed, healthy + 1,
+		 cnt > 1 ? "," : "", cnt > 1 ? slow + 1 : 0);
 	MUST(p, !program_administer(p, "control", text));
 	UNTIL(p, script_copy(p->c, TOPIC, followed, other) == NO_COPY &&
+			 is_member(p, followed) == (cnt > 1) &&
 			 script_leader(p->c, TOPIC, followed) == healthy);
+}
+
+static void a_majority_remains(struct program *p)
+{
+	keep_replicas(p, 2);
 	expect_no_drop(p, "min.insync.replicas=1\n");
 }
 
@@ -162,6 +170,18 @@ static void a_needed_broker_returns_at_once(struct program *p)
 	UNTIL(p, !metadata_find_broker(script_metadata(p->c), other + 1)->is_live);
 	store(p, followed);
 	MUST(p, is_member(p, followed) && cluster_of(p, healthy)->probes.probation_cnt);
+}
+
+/* The broker has no replica, and its request is older than request.timeout.ms when it resumes. */
+static void a_pause_does_not_fail_remote_reads(struct program *p)
+{
+	struct fleet_broker *b = &p->c->fleet.v[slow];
+
+	store(p, followed);
+	keep_replicas(p, 1);
+	MUST(p, !read_slow(p));
+	fleet_hold(b, 0, (b->options.config.request_timeout_ms + 1000) * 1000);
+	MUST(p, !read_slow(p));
 }
 
 static void loader(struct program *p)
@@ -209,6 +229,7 @@ static const struct script all[] = {
 	RULE(min_insync_replicas_remain, 3),
 	RULE(a_majority_remains, 3),
 	RULE(a_needed_broker_returns_at_once, 3),
+	RULE(a_pause_does_not_fail_remote_reads, 3),
 	RULE(full_load_is_no_reason, 3),
 	RULE(slow_links_everywhere_are_no_reason, 3),
 	RULE(a_slow_drive_is_no_reason, 3),
