@@ -172,16 +172,25 @@ static void a_needed_broker_returns_at_once(struct program *p)
 	MUST(p, is_member(p, followed) && cluster_of(p, healthy)->probes.probation_cnt);
 }
 
-/* The broker has no replica, and its request is older than request.timeout.ms when it resumes. */
+static void reader(struct program *p)
+{
+	MUST(p, !read_slow(p));
+}
+
+/* The broker has no replica. When it resumes, its request is older than request.timeout.ms, and the
+ * response is about to arrive. */
 static void a_pause_does_not_fail_remote_reads(struct program *p)
 {
-	struct fleet_broker *b = &p->c->fleet.v[slow];
+	const int64_t pause_us = (cluster_of(p, slow)->host->parts->timeout_ms + 100) * 1000;
+	struct program *waits;
 
 	store(p, followed);
 	keep_replicas(p, 1);
-	MUST(p, !read_slow(p));
-	fleet_hold(b, 0, (b->options.config.request_timeout_ms + 1000) * 1000);
-	MUST(p, !read_slow(p));
+	fleet_hold(&p->c->fleet.v[healthy], 0, pause_us + 20000);
+	waits = simcluster_program(p->c, reader, 0);
+	program_sleep(p, 10000);
+	fleet_hold(&p->c->fleet.v[slow], 0, pause_us);
+	UNTIL(p, waits->is_done);
 }
 
 static void loader(struct program *p)
