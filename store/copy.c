@@ -20,6 +20,7 @@
 
 #include "lib/base/log.h"
 #include "store/log/copy_mark.h"
+#include "store/log/start_mark.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
@@ -289,7 +290,7 @@ static int restart(struct store *s, struct part *part, int64_t offset, uint64_t 
 				 .next_offset = p->start_offset,
 				 .end_pos = p->start_pos,
 				 .max_ts_ms = p->max_ts_ms };
-	int err = truncate_at(s, part, &at, offset);
+	int err = truncate_at(s, part, &at, offset) ?: start_mark_remove(p);
 
 	if (err)
 		return err;

@@ -12,7 +12,7 @@ store/log_SRC := read_cache.c clean.c cleaner.c damage.c debt.c index.c marker.c
 	plog_time.c plog_back.c plog_decode.c plog_records.c rewrite.c scrub.c segment.c \
 	segment_pack.c segment_sent.c plog_keys.c key_build.c key_file.c key_index.c key_record.c \
 	key_merge.c key_run.c key_sort.c key_table.c key_upkeep.c key_writer.c \
-	copy_mark.c segment_write.c
+	copy_mark.c segment_write.c start_mark.c
 store/log_USES := lib/record store/disk
 store/log_LIBS := -lzstd
 store/log_CHECKS := data_files test_clean test_plog test_plog_compressed test_skips \

@@ -13,6 +13,7 @@
 #include "store/log/key_file.h"
 #include "store/log/marker.h"
 #include "store/log/segment.h"
+#include "store/log/start_mark.h"
 #include "store/texts.h"
 
 #include <errno.h>
@@ -135,7 +136,8 @@ static int on_dir_name(void *ctx, const char *name)
 	int64_t base;
 
 	if (is_one_of(name, KNOWN, ARRAY_CNT(KNOWN)) || marker_is_name(name) ||
-	    key_file_is_name(name) || copy_mark_parse(name, &(struct copy_mark){ 0 }))
+	    key_file_is_name(name) || copy_mark_parse(name, &(struct copy_mark){ 0 }) ||
+	    start_mark_parse(name, &(struct start_mark){ 0 }))
 		return 0;
 	if (offline_get_base(name, &base) && (is_one_of(name + 20, SUFFIXES, ARRAY_CNT(SUFFIXES)) ||
 					      (dot && !strcmp(dot, ".checkpoint"))))
@@ -347,6 +349,9 @@ static void tell_summary(const struct verify *v, const char *dir)
 		printf("%llu fault%s", (unsigned long long)v->faults, v->faults == 1 ? "" : "s");
 	else
 		fputs("no fault", stdout);
+	if (v->absent_cnt)
+		printf(", %llu of the cluster's partitions missing or incomplete",
+		       (unsigned long long)v->absent_cnt);
 	if (v->notes)
 		printf(", %llu note%s", (unsigned long long)v->notes, v->notes == 1 ? "" : "s");
 	putchar('\n');

@@ -11,7 +11,8 @@ struct verify {
 	bool clean; /* the marker of a clean shutdown is there */
 	uint64_t faults, notes;
 	uint64_t partitions, segments, batches, records, bytes;
-	int64_t shown_ms; /* when progress was shown last; -1: stderr is no terminal */
+	int64_t shown_ms;    /* when progress was shown last; -1: stderr is no terminal */
+	uint64_t absent_cnt; /* partitions without an in-sync replica in this directory */
 };
 
 /* "fault: FILE: position POS: sentence" on stdout. */

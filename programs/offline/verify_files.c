@@ -331,11 +331,36 @@ static int check_missing(struct verify *v, const struct metadata *md,
 	return r == -ENOENT ? 0 : r;
 }
 
+/* Names the partitions for which a copy of this directory is not a complete backup. */
+static void note_absent(struct verify *v, const struct metadata_topic *t, uint32_t node,
+			bool is_hosted)
+{
+	struct buf list = { 0 };
+
+	for (uint32_t k = 0; t->partitions && k < t->partition_cnt; k++) {
+		const struct metadata_partition *p = &t->partitions[k];
+		unsigned i = 0;
+
+		while (i < p->replica_cnt && p->replicas[i] != node)
+			i++;
+		if ((i < p->replica_cnt) != is_hosted || (is_hosted && p->in_sync >> i & 1))
+			continue;
+		buf_printf(&list, "%s%u", list.len ? "," : "", k);
+		v->absent_cnt++;
+	}
+	if (list.len)
+		verify_note(v, t->name, "this directory has %s of the partitions %.*s",
+			    is_hosted ? "an out-of-sync replica" : "no replica", (int)list.len,
+			    (const char *)list.data);
+	buf_fini(&list);
+}
+
 static void check_topics(struct verify *v, const struct metadata *md,
 			 const struct offline_dir *dirs, size_t cnt)
 {
 	const uint8_t *directory_id = store_directory_id(v->o.store);
 	const struct metadata_broker *broker;
+	const struct metadata_topic *t;
 	uint32_t i = 0;
 
 	for (size_t d = 0; d < cnt; d++)
@@ -349,6 +374,10 @@ static void check_topics(struct verify *v, const struct metadata *md,
 	if (i && !broker && !v->o.bad_properties)
 		verify_fault(v, "meta.properties", 0,
 			     "the directory ID matches no broker in the metadata");
+	for (i = 0; broker && (t = metadata_live_topic_at(md, i)); i++) {
+		note_absent(v, t, broker->node, false);
+		note_absent(v, t, broker->node, true);
+	}
 }
 
 int verify_name_dir(struct verify *v, struct offline_dir *d)

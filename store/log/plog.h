@@ -92,6 +92,12 @@ struct plog_point {
 	int64_t max_ts_ms; /* of all records before; -1: none */
 };
 
+/* See start_mark.h. The offset is 0 if there is no file. */
+struct start_mark {
+	int64_t offset;
+	uint64_t pos;
+};
+
 /* See copy_mark.h. */
 struct copy_mark {
 	/* The leader epoch in which the copy began. 0 once it has caught up. */
@@ -207,6 +213,7 @@ struct plog {
 	 */
 	int64_t sent_end, visible_end;
 	struct copy_mark copy_mark;
+	struct start_mark start_mark;
 	struct plog_keys keys;
 	/* The index has seen a key that belongs in another partition. STORE_KEYS_READY follows. */
 	bool has_misplaced_key;

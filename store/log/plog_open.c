@@ -15,6 +15,7 @@
 #include "store/log/key_file.h"
 #include "store/log/marker.h"
 #include "store/log/plog_impl.h"
+#include "store/log/start_mark.h"
 
 #include <errno.h>
 #include <stdckdint.h>
@@ -31,7 +32,8 @@ struct names {
 	uint32_t cnt, cap;
 	bool was_cleaned; /* a stop left something of cleaning */
 	bool has_markers, has_keys;
-	struct copy_mark *copy_mark; /* the log's */
+	struct copy_mark *copy_mark;   /* the log's */
+	struct start_mark *start_mark; /* likewise */
 };
 
 /* A file system stamps its files with the kernel's last tick, up to 10 ms ago; and the write comes
@@ -69,12 +71,16 @@ static int on_name(void *ctx, const char *name)
 	};
 	struct names *n = ctx;
 	int64_t base = 0;
+	struct start_mark mark;
 	uint32_t generation;
 
 	n->was_cleaned |= plog_is_cleaning_name(name, &base, &generation);
 	n->has_keys |= key_file_is_name(name);
 	n->has_markers |= marker_is_name(name);
 	copy_mark_parse(name, n->copy_mark);
+	/* A copy that was updated without deleting files has several. */
+	if (start_mark_parse(name, &mark) && mark.offset > n->start_mark->offset)
+		*n->start_mark = mark;
 	base = 0;
 	for (unsigned i = 0; i < 20; i++) {
 		int digit = name[i] - '0';
@@ -762,6 +768,25 @@ static int open_again(struct plog *p, struct names *names, struct recovery *r, b
 	return rc ? rc : marker_recover(p, names->has_markers, r->report);
 }
 
+/* For a log without a checkpoint entry. The mark may have been copied after the segments. */
+static int open_at_mark(struct plog *p, struct names *names, struct recovery *r)
+{
+	const struct start_mark m = p->start_mark;
+	const struct plog_open_report first = *r->report;
+	int rc;
+
+	if (m.offset <= p->start_offset || m.pos < p->start_pos || first.damaged ||
+	    (m.offset < p->next_offset && m.pos > p->end_pos))
+		return 0;
+	p->start_pos = m.offset < p->next_offset ? m.pos : p->end_pos;
+	p->start_offset = MIN(m.offset, p->next_offset);
+	*r = (struct recovery){ .p = p, .report = r->report };
+	rc = open_again(p, names, r, false);
+	if (!r->report->damaged)
+		*r->report = first;
+	return rc;
+}
+
 int plog_open(struct plog *p, int64_t start_offset, uint64_t start_pos,
 	      const struct plog_point *floor, bool clean, struct debt *owed, unsigned owed_cnt,
 	      struct plog_open_report *ret)
@@ -770,7 +795,7 @@ int plog_open(struct plog *p, int64_t start_offset, uint64_t start_pos,
 	struct recovery r = {
 		.p = p, .report = ret, .floor = floor, .owed = owed, .owed_cnt = owed_cnt
 	};
-	struct names names = { .copy_mark = &p->copy_mark };
+	struct names names = { .copy_mark = &p->copy_mark, .start_mark = &p->start_mark };
 	bool nowait = p->disk->nowait;
 	int rc;
 
@@ -778,7 +803,12 @@ int plog_open(struct plog *p, int64_t start_offset, uint64_t start_pos,
 	p->disk->nowait = false;
 	p->start_offset = start_offset;
 	p->start_pos = start_pos;
-	rc = open_again(p, &names, &r, clean) ?: plog_keys_cut(p, p->next_offset, true);
+	rc = open_again(p, &names, &r, clean);
+	if (!rc && !floor && !start_offset)
+		rc = open_at_mark(p, &names, &r);
+	rc = rc ?: plog_keys_cut(p, p->next_offset, true);
+	if (!rc && !ret->damaged)
+		start_mark_update(p);
 	p->disk->nowait = nowait;
 	free(names.v);
 	if (rc) {

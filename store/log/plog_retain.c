@@ -4,6 +4,7 @@
 #include "store/log/clean.h"
 #include "store/log/marker.h"
 #include "store/log/plog_impl.h"
+#include "store/log/start_mark.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -329,6 +330,7 @@ int plog_raise_start(struct plog *p, int64_t offset, uint64_t pos)
 		r2 = drop_first(p, end_pos);
 		r = r ? r : r2;
 	}
+	start_mark_update(p);
 	return r;
 }
 

@@ -49,7 +49,8 @@ with Broker("--set", SETTINGS) as broker:
     append("d/0", b"gone\n" * 1000)
     with opened(f"{MNT}/cluster/control", os.O_WRONLY) as fd:
         os.write(fd, b"delete-records d 0 latest\n")
-    append("d/0", b"kept\n")
+    append("d/0", b"gone too\nkept\n")
+    append("../cluster/control", b"delete-records d 0 1001\n")
     back_up()
     wait_until(lambda: os.path.exists(DATA + "/spool"), 60, "the broker spools")
     before = list(written)
@@ -68,5 +69,7 @@ with Broker("--set", SETTINGS) as broker:
         assert_eq(wanted[i][:len(found)], found)
         append(f"t/{i}", b"more\n")
     assert_eq(1000, committed("g", "t"))
-    assert_eq(b"kept\n", read("d/0")[-5:], "of a log whose first segment was deleted")
+    assert_eq(b"kept\n", read("d/0")[-14:], "of a log that starts inside its second segment")
+    broker.restart()
+    assert_eq(b"kept\n", read("d/0")[-14:])
 run(TOPICFS, "verify", DATA, cwd="/")
