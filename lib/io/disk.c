@@ -93,6 +93,15 @@ static int io_check_file(struct io_disk *io, const char *path)
 	return err;
 }
 
+/* With larger sectors, O_DIRECT is accepted, but every read and write of a block fails. */
+static bool takes_direct_blocks(int fd)
+{
+	struct statx st;
+
+	return statx(fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &st) ||
+	       !(st.stx_mask & STATX_DIOALIGN) || st.stx_dio_offset_align <= 4096;
+}
+
 static int io_open(struct disk *d, const char *path, unsigned flags, int *ret_fd)
 {
 	struct io_disk *io = io_disk_of(d);
@@ -122,6 +131,10 @@ static int io_open(struct disk *d, const char *path, unsigned flags, int *ret_fd
 	}
 	if (flags & DISK_CREATE)
 		own_new(io->fs, fd);
+	if (flags & DISK_DIRECT && !takes_direct_blocks(fd)) {
+		close(fd);
+		return -EINVAL;
+	}
 	*ret_fd = fd;
 	return 0;
 }
