@@ -16,6 +16,8 @@ struct search {
 	size_t indent;	      /* of the current line */
 	size_t parent_indent; /* of the last setting if it had no value, otherwise SIZE_MAX */
 	bool is_in_profile;
+	/* The section is "[services PROFILE]", and the setting is indented below "s3 =". */
+	bool wants_services, is_in_s3;
 	char *value;
 	int result;
 };
@@ -42,10 +44,15 @@ static int copy(struct word value, char ret[PROFILE_VALUE_LEN])
 static void on_section(struct search *s, const char *start)
 {
 	struct word name = word_trim((struct word){ start, strcspn(start, "]") }, WORD_SPACES);
+	const bool is_services =
+		word_take_prefix(&name, "services ") || word_take_prefix(&name, "services\t");
 
-	if (!word_take_prefix(&name, "profile "))
+	if (!is_services && !word_take_prefix(&name, "profile "))
 		word_take_prefix(&name, "profile\t");
-	s->is_in_profile = word_is(word_trim(name, WORD_SPACES "\""), s->profile);
+	s->is_in_profile = is_services == s->wants_services &&
+			   word_is(word_trim(name, WORD_SPACES "\""), s->profile);
+	if (s->is_in_profile && s->result == -ESRCH)
+		s->result = -ENOENT;
 	s->parent_indent = SIZE_MAX;
 }
 
@@ -70,31 +77,41 @@ static char *read_line(char *line, int size, void *ctx)
 static int on_setting(void *ctx, const char *section, const char *name, const char *value)
 {
 	struct search *s = ctx;
-
 	/* The lines that are indented below "s3 =" are settings of that service. */
-	if (s->indent > s->parent_indent)
-		return true;
-	s->parent_indent = *value ? SIZE_MAX : s->indent;
-	if (s->is_in_profile && !strcasecmp(name, s->name))
+	const bool is_nested = s->indent > s->parent_indent;
+
+	if (!is_nested) {
+		s->parent_indent = *value ? SIZE_MAX : s->indent;
+		s->is_in_s3 = !strcasecmp(name, "s3");
+	}
+	if (s->is_in_profile && !strcasecmp(name, s->name) &&
+	    (s->wants_services ? is_nested && s->is_in_s3 : !is_nested))
 		s->result = copy(word_of(value), s->value);
 	return true;
+}
+
+static int find(const struct buf *text, struct search s)
+{
+	if (text->len && memchr(text->data, 0, text->len))
+		return -EILSEQ;
+	s.rest = word_skip_bom(word_of_buf(text));
+	s.parent_indent = SIZE_MAX;
+	/* A line that inih cannot parse is skipped. */
+	ini_parse_stream(read_line, &s, on_setting, &s);
+	return s.result;
 }
 
 int profile_find(const struct buf *text, const char *profile, const char *name,
 		 char ret[PROFILE_VALUE_LEN])
 {
-	struct search s = { profile,
-			    name,
-			    word_skip_bom(word_of_buf(text)),
-			    .parent_indent = SIZE_MAX,
-			    .value = ret,
-			    .result = -ENOENT };
+	return find(text, (struct search){ profile, name, .value = ret, .result = -ENOENT });
+}
 
-	if (text->len && memchr(text->data, 0, text->len))
-		return -EILSEQ;
-	/* A line that inih cannot parse is skipped. */
-	ini_parse_stream(read_line, &s, on_setting, &s);
-	return s.result;
+int profile_find_s3_endpoint(const struct buf *text, const char *services,
+			     char ret[PROFILE_VALUE_LEN])
+{
+	return find(text, (struct search){ services, "endpoint_url", .wants_services = true,
+					   .value = ret, .result = -ESRCH });
 }
 
 static const char *decode_fields(const struct json_tree *t, bool is_role, struct access_keys *ret)

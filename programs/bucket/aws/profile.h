@@ -19,6 +19,10 @@ struct access_keys {
  */
 MUST_CHECK int profile_find(const struct buf *text, const char *profile, const char *name,
 			    char ret[PROFILE_VALUE_LEN]);
+/* Copies the endpoint_url of S3 in the section "[services NAME]". Fails in the same way, or with
+ * -ESRCH if there is no such section. */
+MUST_CHECK int profile_find_s3_endpoint(const struct buf *text, const char *services,
+					char ret[PROFILE_VALUE_LEN]);
 /* Decodes the JSON that a credential_process has printed. Returns why it is invalid, or NULL. The
  * reason never quotes the text. */
 const char *profile_decode_process(const struct buf *text, struct access_keys *ret);

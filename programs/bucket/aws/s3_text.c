@@ -10,6 +10,13 @@
 
 #define LOWER_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
 
+const char *aws_domain(const char *region)
+{
+	if (!strncmp(region, "cn-", strlen("cn-")))
+		return "amazonaws.com.cn";
+	return strncmp(region, "eusc-", strlen("eusc-")) ? "amazonaws.com" : "amazonaws.eu";
+}
+
 void s3_address_init(struct s3_address *a, const struct bucket_settings *s)
 {
 	char endpoint[BUCKET_TEXT_MAX + 1];
@@ -25,8 +32,8 @@ void s3_address_init(struct s3_address *a, const struct bucket_settings *s)
 	if (*s->endpoint)
 		snprintf(endpoint, sizeof(endpoint), "%s", s->endpoint);
 	else
-		snprintf(endpoint, sizeof(endpoint), "https://s3.%.64s.amazonaws.com%s", s->region,
-			 strncmp(s->region, "cn-", 3) ? "" : ".cn");
+		snprintf(endpoint, sizeof(endpoint), "https://s3.%.64s.%s", s->region,
+			 aws_domain(s->region));
 	host = strstr(endpoint, "://") + 3;
 	snprintf(a->origin, sizeof(a->origin), "%.*s%s%s%.*s", (int)(host - endpoint), endpoint,
 		 is_path ? "" : a->name, is_path ? "" : ".", (int)strcspn(host, "/"), host);

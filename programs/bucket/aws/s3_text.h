@@ -13,6 +13,8 @@ struct s3_address {
 	char name[BUCKET_NAME_MAX + 1], prefix[BUCKET_PREFIX_MAX + 1];
 };
 
+/* The domain of the hosts of an AWS region, such as "amazonaws.com". */
+const char *aws_domain(const char *region);
 /* The settings must have an s3:// URL and a region. */
 void s3_address_init(struct s3_address *a, const struct bucket_settings *s);
 /* Appends the text, percent-encoded as signatures require. A path keeps its slashes. */

@@ -135,6 +135,13 @@ int bucket_setting_set(const struct bucket_setting *s, struct bucket_settings *a
 		return sentence_refuse(ret_sentence, "%s must be UTF-8 without control characters",
 				       s->name);
 	memcpy(text, value, len);
+	/* As part of a prefix or a path, these would silently select another store. */
+	if (strstr(text, " #") || (len && text[len - 1] == '\\'))
+		return sentence_refuse(
+			ret_sentence,
+			"%s has a comment or a final backslash; a comment needs its own "
+			"line",
+			s->name);
 	for (size_t i = 0; s->check == check_boolean && i < len; i++)
 		text[i] = (char)tolower((unsigned char)text[i]);
 	why = len && s->check ? s->check(text) : NULL;

@@ -86,6 +86,21 @@ bool credentials_setting(const struct credentials *c, const char *name, char ret
 	return is_set;
 }
 
+int credentials_s3_endpoint(const struct credentials *c, char ret[PROFILE_VALUE_LEN])
+{
+	char services[PROFILE_VALUE_LEN];
+	int r = credentials_setting(c, "services", services) ? -ESRCH : -ENOENT;
+
+	for (unsigned i = 0; i < ARRAY_CNT(c->paths) && r == -ESRCH; i++) {
+		struct buf text = { 0 };
+
+		if (!read_file(c, i, &text))
+			r = profile_find_s3_endpoint(&text, services, ret);
+		buf_fini(&text);
+	}
+	return r;
+}
+
 /* ---- credential_process ---- */
 
 /* The messages name only the program, because its arguments may be secret. */

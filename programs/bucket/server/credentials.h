@@ -41,6 +41,9 @@ MUST_CHECK int credentials_read_file(const struct credentials *c, const char *pa
 /* Looks up another setting of the profile, such as its region. Returns whether it is set. */
 bool credentials_setting(const struct credentials *c, const char *name,
 			 char ret[PROFILE_VALUE_LEN]);
+/* Gets the endpoint for S3 from the profile's `services` section. Fails with -ENOENT if there is
+ * none, and with another error if the profile names a section that cannot be used. */
+MUST_CHECK int credentials_s3_endpoint(const struct credentials *c, char ret[PROFILE_VALUE_LEN]);
 /* Returns the keys and their source. Fails with a message in the job, usually with -EACCES, and
  * with -EAGAIN if a retry may succeed. */
 MUST_CHECK int credentials_get(struct credentials *c, struct job *j, struct access_keys *ret,

@@ -152,8 +152,8 @@ int roles_ask_sts(const struct credentials *c, const char *role, struct job *j,
 
 	if (!path)
 		return job_fail(j, -EACCES, "AWS_ROLE_ARN requires AWS_WEB_IDENTITY_TOKEN_FILE");
-	snprintf(regional, sizeof(regional), "https://sts.%s.amazonaws.com%s", c->settings->region,
-		 strncmp(c->settings->region, "cn-", 3) ? "" : ".cn");
+	snprintf(regional, sizeof(regional), "https://sts.%s.%s", c->settings->region,
+		 aws_domain(c->settings->region));
 	asking_init(&a, c, j, "STS");
 	a.x.is_direct = false;
 	a.x.ca_file = endpoint ? c->settings->ca_file : credentials_variable("AWS_CA_BUNDLE") ?: "";

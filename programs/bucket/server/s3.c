@@ -45,13 +45,30 @@ static void set_default(struct s3 *s, const char *name, const char *const variab
 		sentence_refuse(s->problem, "%s is invalid: %s", source, sentence);
 }
 
+/* As in AWS's tools, the variables override the profile's `services`, which overrides the rest. */
+static void set_default_endpoint(struct s3 *s)
+{
+	static const char name[] = "remote.storage.endpoint";
+	static const char *const variables[] = { "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL" };
+	char text[PROFILE_VALUE_LEN], why[SENTENCE_MAX] = "the section is missing or unreadable";
+	int r = -ENOENT;
+
+	if (!*s->settings.endpoint && !credentials_variable(variables[0]) &&
+	    !credentials_variable(variables[1]))
+		r = credentials_s3_endpoint(&s->credentials, text);
+	if (r == -ENOENT)
+		set_default(s, name, variables, "endpoint_url");
+	else if (r || bucket_setting_set(bucket_setting_find(name, strlen(name)), &s->settings,
+					 text, strlen(text), why))
+		sentence_refuse(s->problem, "the AWS profile's services is invalid: %s", why);
+}
+
 void s3_init(struct s3 *s, const struct bucket_settings *settings)
 {
 	s->settings = *settings;
 	*s->problem = 0;
 	credentials_init(&s->credentials, &s->settings);
-	set_default(s, "remote.storage.endpoint",
-		    (const char *[]){ "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL" }, "endpoint_url");
+	set_default_endpoint(s);
 	set_default(s, "remote.storage.region",
 		    (const char *[]){ "AWS_REGION", "AWS_DEFAULT_REGION" }, "region");
 	set_default(s, "remote.storage.ca.file", (const char *[]){ "AWS_CA_BUNDLE", NULL },

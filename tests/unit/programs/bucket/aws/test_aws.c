@@ -27,6 +27,23 @@ static void test_default_addresses(void **state)
 	assert_string_equal(a.origin, "https://s3.cn-north-1.amazonaws.com.cn");
 	assert_string_equal(a.root, "/my.logs");
 	assert_string_equal(a.prefix, "");
+	s = (struct bucket_settings){ .url = "s3://logs", .region = "eusc-de-east-1" };
+	s3_address_init(&a, &s);
+	assert_string_equal(a.origin, "https://logs.s3.eusc-de-east-1.amazonaws.eu");
+}
+
+static void test_services_have_the_endpoint_of_s3(void **state)
+{
+	struct buf text = text_of("[profile a]\ns3 =\n endpoint_url = no\n[services a]\nsts =\n"
+				  " endpoint_url = no\ns3 =\n endpoint_url = yes\n[services b]\n"
+				  "endpoint_url = no");
+	char value[PROFILE_VALUE_LEN];
+
+	assert_int_equal(profile_find_s3_endpoint(&text, "a", value), 0);
+	assert_string_equal(value, "yes");
+	assert_int_equal(profile_find_s3_endpoint(&text, "b", value), -ENOENT);
+	assert_int_equal(profile_find_s3_endpoint(&text, "c", value), -ESRCH);
+	assert_int_equal(profile_find(&text, "b", "endpoint_url", value), -ENOENT);
 }
 
 static void test_profile_ignores_nested_settings(void **state)
@@ -104,6 +121,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_default_addresses),
+		cmocka_unit_test(test_services_have_the_endpoint_of_s3),
 		cmocka_unit_test(test_profile_ignores_nested_settings),
 		cmocka_unit_test(test_profile_has_long_values),
 		cmocka_unit_test(test_profile_is_not_confused_with_a_longer_one),
