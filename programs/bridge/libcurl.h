@@ -27,6 +27,7 @@
 	X(multi_perform)                                                                           \
 	X(multi_poll)                                                                              \
 	X(multi_remove_handle)                                                                     \
+	X(multi_setopt)                                                                            \
 	X(url)                                                                                     \
 	X(url_cleanup)                                                                             \
 	X(url_get)                                                                                 \

@@ -18,6 +18,9 @@
 
 /* The time for one address, from connect() to the end of the response. */
 #define DIAL_MS 5000
+/* CURLMOPT_QUICK_EXIT. Since 8.20, the multi handle owns the resolver's threads, and would wait for
+ * them. Older libraries reject the option. */
+#define MULTI_QUICK_EXIT ((CURLMoption)21)
 #define RECEIVE_LEN (256 * 1024L)
 
 bool transport_init(struct transport *t)
@@ -34,6 +37,8 @@ bool transport_init(struct transport *t)
 	t->multi = libcurl.multi_init();
 	fcntl(fds[0], F_SETFD, FD_CLOEXEC);
 	fcntl(fds[1], F_SETFD, FD_CLOEXEC);
+	if (t->multi)
+		libcurl.multi_setopt(t->multi, MULTI_QUICK_EXIT, 1L);
 	return t->multi;
 }
 
