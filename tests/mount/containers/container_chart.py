@@ -50,6 +50,7 @@ def check_rejected_values():
             ("users=true", REQUIRED | {"security": {"secret": "s"}}),
             ("only one of security", REQUIRED | {"security": {"secret": "s", "configMap": "c"}}),
             ("serviceAccount.create", REQUIRED | {"serviceAccount": {"annotations": {"a": "b"}}}),
+            ("tlsSecret", REQUIRED | {"external": {"enabled": True, "domain": "example"}}),
             ("authoritySecret", REQUIRED | {"mounts": {"enabled": True}})):
         done = install("rejected", "restricted", values, check=False)
         assert done.returncode and message in done.stderr.decode(), (values, done.stderr)
@@ -79,7 +80,7 @@ def check_extra_values():
     role = {"eks.amazonaws.com/role-arn": "arn:aws:iam::111122223333:role/topicfs"}
     install("topicfs", "extra", UNSCHEDULED | extra | {
         "certificatesSecret": "certs", "users": True, "replicas": 1,
-        "security": {"configMap": "sso", "key": "file"},
+        "security": {"configMap": "sso", "key": "file"}, "tlsSecret": "tls",
         "serviceAccount": {"create": True, "annotations": role},
         "ipFamilyPolicy": "RequireDualStack", "ipFamilies": ["IPv6", "IPv4"],
         "external": {"enabled": True, "domain": "example", "externalTrafficPolicy": "Local",

@@ -92,6 +92,7 @@ terminationGracePeriodSeconds: 3600
 minReadySeconds: 65
 
 # A second Kafka listener for clients outside Kubernetes, with one Service per broker.
+# It requires tlsSecret.
 external:
   enabled: false
   # Each broker advertises POD.DOMAIN:PORT. That name must resolve to the Service POD-external.

@@ -4,6 +4,9 @@
 {{- if and (or .Values.tokensSecret .Values.users) .Values.anonymous }}
 {{- fail "set only one of anonymous and the logins by tokensSecret or users" }}
 {{- end }}
+{{- if and .Values.external.enabled (not .Values.tlsSecret) }}
+{{- fail "external.enabled requires tlsSecret, because passwords and records would leave Kubernetes unencrypted" }}
+{{- end }}
 {{- $security := .Values.security | default dict }}
 {{- if and $security.secret $security.configMap }}
 {{- fail "set only one of security.secret and security.configMap" }}
