@@ -35,6 +35,7 @@
 #include "daemon/process/wake_set.h"
 #include "lib/base/clock.h"
 #include "lib/base/log.h"
+#include "raft/metalog/quorum.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -244,6 +245,22 @@ static int wait_ready(struct server *s, char *sentence)
 }
 
 /* Finds out which cluster this broker belongs to; an empty one may wait long for the others. */
+/* A new broker that joined and then failed to mount would be a voter that the others wait for. */
+static int try_mount(struct server *s, const struct broker_options *o)
+{
+	struct session_why why = { 0 };
+	bool is_new = false;
+	int r;
+
+	if (!s->mount || takes_over(o) || o->bootstrap || quorum_is_empty(s->store, &is_new) ||
+	    !is_new)
+		return 0;
+	r = session_try(s->mount, &why);
+	if (r)
+		LOG_AT(LOG_ERROR, "mount", r, "%s", why.text);
+	return r;
+}
+
 static int meet(struct server *s, const struct broker_options *o, char *sentence)
 {
 	struct pollfd pfd = { .events = POLLIN };
@@ -378,6 +395,8 @@ static int start(struct server *s, const struct broker_options *o)
 
 	if (!r)
 		r = open_store(s, o, &report);
+	if (!r && in_cluster(o))
+		r = try_mount(s, o);
 	if (r)
 		return r;
 	if (in_cluster(o))

@@ -720,6 +720,26 @@ static void close_device(struct fuse_session *se)
 	close(fds[1]);
 }
 
+int session_try(const char *dir, struct session_why *why)
+{
+	struct session *s = calloc(1, sizeof(*s));
+	char opts[] = "fsname=topicfs,subtype=topicfs";
+	int r;
+
+	if (!s)
+		return -ENOMEM;
+	s->dir = strdup(dir);
+	r = open_session(s, opts, (struct fuse_lowlevel_ops){ 0 }, -1, why);
+	if (r)
+		return r;
+	fuse_session_unmount(s->se);
+	fuse_session_destroy(s->se);
+	free(s->room);
+	free(s->dir);
+	free(s);
+	return 0;
+}
+
 void session_free(struct session *s)
 {
 	if (!s)

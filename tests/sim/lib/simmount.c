@@ -108,6 +108,11 @@ int session_prepare(const char *dir, struct session_why *why)
 	return 0;
 }
 
+int session_try(const char *dir, struct session_why *why)
+{
+	return 0;
+}
+
 static int on_answer(struct kernel *k, const struct iovec *iov, int cnt)
 {
 	struct simmount *m = mount_now;
