@@ -8,6 +8,7 @@
 
 #include "lib/base/word_parse.h"
 
+#include <ctype.h>
 #include <limits.h>
 #include <stdlib.h>
 
@@ -50,6 +51,17 @@ static const struct option *find_option(struct word name)
 	return NULL;
 }
 
+/* A shell would give these a meaning, and a path that included them would be created. */
+static bool has_shell_syntax(struct word value)
+{
+	for (size_t i = 0; i < value.len; i++)
+		if (iscntrl((unsigned char)value.text[i]))
+			return true;
+	return value.len &&
+	       (memmem(value.text, value.len, " --", 3) || memmem(value.text, value.len, " #", 2) ||
+		strchr("\"'~$#", *value.text) || strchr("\\;", value.text[value.len - 1]));
+}
+
 /* A line is `--NAME`, `--NAME VALUE` or `--NAME=VALUE`. */
 static bool take_line(struct expansion *e, struct word line)
 {
@@ -68,14 +80,12 @@ static bool take_line(struct expansion *e, struct word line)
 	if (!o)
 		return parse_fail(e->p, "unknown option '--%.*s'", (int)MIN(name.len, 64U),
 				  name.text);
+	if (has_shell_syntax(value))
+		return parse_fail(e->p, "a line has one option and its value, without quotes, "
+					"variables, tabs, a comment or a final backslash");
 	if (!o->has_arg != !value.len)
 		return parse_fail(e->p, "option '--%s' %s value", o->name,
 				  o->has_arg ? "needs a" : "takes no");
-	/* A shell would give these a meaning, and a path that included them would be created. */
-	if (memmem(value.text, value.len, " --", 3) || memmem(value.text, value.len, " #", 2) ||
-	    (value.len && strchr("\"'~$", *value.text)))
-		return parse_fail(e->p, "a line has one option and its value, without quotes, "
-					"variables or a comment");
 	if (e->seen & bit & ~REPEATABLE)
 		return parse_fail(e->p, "option '--%s' is repeated", o->name);
 	if (++e->line_cnt > OPTIONS_MAX)

@@ -32,7 +32,10 @@ for line, cause in (("--rak a", "unknown option '--rak'"), ("--rack", "needs a v
                     ("num.partitions=3", "settings belong in broker.conf"),
                     ("--set num.partitions=3", "settings belong"), ("--dir .", "expected an"),
                     ("--mount m --users", "one option"), ("--mount m # here", "one option"),
-                    ('--mount "m"', "without quotes"), ("--mount ~/m", "variables")):
+                    ('--mount "m"', "without quotes"), ("--mount ~/m", "variables"),
+                    ("--mount m\t# here", "a comment"), ("--mount m \\", "final backslash"),
+                    ("--mount m\t--users", "one option"), ("--mount\t# here", "a comment"),
+                    ("--users # here", "a comment"), ("--mount m\r--users", "one option")):
     rejects("options: line 3: .*" + cause, f"--data data\n\n{line}\n".encode())
 rejects("UTF-8", "--data data\n".encode("utf-16"))
 rejects("more than 64 options", b"--kafka default\n" * 65)
