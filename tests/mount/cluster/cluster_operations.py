@@ -147,7 +147,8 @@ def has_no_quorum():
     kill_together(two, three)
     wait_no_controller()
     with Child(one.append, "topics/orders/0", b"waits\n") as child:
-        assert one.read("topics/orders/0")
+        known = one.status("orders")[0]
+        assert one.read(f"topics/orders/0@{known['start']}..{known['end']}")
         run_on(two, start)
         child.result(20)
     two.wait_ready()
