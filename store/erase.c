@@ -1,6 +1,7 @@
 /*
- * The journal is erased by ordinary writes, padded with empty blocks, until the ring has wrapped.
- * Recovery therefore needs no special case, and a block that it still needs is never overwritten.
+ * The journal is erased by moving its start past the blocks, and then overwriting them with zeros.
+ * Recovery reads no block before the start. A process remembers how far it has come, so only its
+ * first erasure overwrites the whole ring.
  */
 #include "store/erase.h"
 
@@ -12,14 +13,14 @@
 #include <stdlib.h>
 
 /* An fsync can wait for one write of this size. */
-#define PAD_BLOCKS 64U
+#define ZERO_BLOCKS 64
 /* An erasure shortens the pause after a failed rewrite to this. */
 #define RETRY_MS 10000
 
 void store_erase_journal(struct store *s)
 {
 	s->erasure.is_wanted = s->erasure.has_spooled = true;
-	s->erasure.seed = 0;
+	s->erasure.end_block = -1;
 }
 
 bool store_is_erasing_journal(const struct store *s)
@@ -182,24 +183,39 @@ static void truncate_unused(struct store *s)
 	s->erasure.is_wanted = false;
 }
 
-bool erasure_tick(struct store *s)
+void erasure_tick(struct store *s)
 {
-	struct journal *j = &s->journal;
+	const struct journal *j = &s->journal;
+	const int64_t cnt = (int64_t)j->block_cnt;
+	int64_t at;
 
 	if (s->erasure.has_spooled)
 		s->erasure.has_spooled = spooling_stop(s);
 	if (s->erasure.is_wanted && s->ring == RING_NONE)
 		truncate_unused(s);
 	if (!s->erasure.is_wanted || s->ring != RING_ON || s->ring_pending)
-		return false;
+		return;
 	/* A renewed ring starts again at its first block. */
 	if (s->erasure.seed != j->seed) {
 		s->erasure.seed = j->seed;
-		s->erasure.end_block = j->next_block + j->block_cnt;
+		s->erasure.next_block = -cnt;
+		s->erasure.end_block = -1;
 	}
-	s->erasure.is_wanted = j->next_block < s->erasure.end_block;
-	/* ring_step() frees space once half of the ring is used. The rest is left to fsync. */
-	if (s->erasure.is_wanted && journal_used(j) <= j->block_cnt / 2 * JOURNAL_BLOCK)
-		j->pad_blocks = MIN(j->mem_blocks, (size_t)PAD_BLOCKS);
-	return true;
+	if (s->erasure.end_block < 0)
+		s->erasure.end_block = (int64_t)j->next_block;
+	/* Ordinary writes have replaced the earlier blocks. */
+	at = MAX(s->erasure.next_block, (int64_t)j->next_block - cnt);
+	s->erasure.is_wanted = at < s->erasure.end_block;
+	if (!s->erasure.is_wanted)
+		return;
+	if ((int64_t)j->usable < s->erasure.end_block) {
+		ring_release(s, (uint64_t)s->erasure.end_block - 1);
+		return;
+	}
+	/* Zeros and fsyncs take turns. */
+	s->erasure.has_zeroed = !s->erasure.has_zeroed || list_is_empty(&s->want);
+	if (s->erasure.has_zeroed)
+		s->erasure.next_block =
+			at + ring_zero(s, (uint64_t)((at + cnt) % cnt),
+				       (unsigned)MIN(s->erasure.end_block - at, ZERO_BLOCKS));
 }

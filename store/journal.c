@@ -134,8 +134,7 @@ void journal_rewind(struct journal *j, size_t payload_len)
 
 unsigned journal_finish(struct journal *j, struct journal_piece ret[2])
 {
-	size_t cnt =
-		MAX(j->pad_blocks ?: 1, (j->payload_len + JOURNAL_PAYLOAD - 1) / JOURNAL_PAYLOAD);
+	size_t cnt = MAX(1U, (j->payload_len + JOURNAL_PAYLOAD - 1) / JOURNAL_PAYLOAD);
 	uint64_t slot = j->next_block % j->block_cnt;
 	size_t first = MIN(cnt, j->block_cnt - slot);
 
@@ -160,7 +159,7 @@ unsigned journal_finish(struct journal *j, struct journal_piece ret[2])
 	j->next_block += cnt;
 	j->next_write++;
 	j->told = j->start;
-	j->payload_len = j->pad_blocks = 0;
+	j->payload_len = 0;
 	ret[0] = (struct journal_piece){ j->mem, first * JOURNAL_BLOCK,
 					 JOURNAL_HEAD_LEN + slot * JOURNAL_BLOCK };
 	ret[1] = (struct journal_piece){ j->mem + first * JOURNAL_BLOCK,

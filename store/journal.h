@@ -97,7 +97,6 @@ struct journal {
 	uint8_t *mem;	 /* blocks of the write being made; owned, aligned to JOURNAL_BLOCK */
 	size_t mem_blocks;
 	size_t payload_len; /* of the write being made */
-	size_t pad_blocks;  /* empty blocks extend the next write to this length */
 };
 
 /* A piece of a write; a write that passes the end of the ring has two. */

@@ -271,6 +271,22 @@ static void ring_write(struct store *s)
 	ring_submit_rest(s);
 }
 
+unsigned ring_zero(struct store *s, uint64_t slot, unsigned cnt)
+{
+	const struct journal *j = &s->journal;
+	const size_t room = MIN(j->mem_blocks, j->block_cnt - slot), blocks = MIN(cnt, room);
+
+	PRE(!s->ring_pending && !j->payload_len);
+	s->ring_reqs[0] = (struct disk_req){ .op = DISK_OP_WRITE,
+					     .fd = s->lock_fd,
+					     .buf = memset(j->mem, 0, blocks * JOURNAL_BLOCK),
+					     .len = blocks * JOURNAL_BLOCK,
+					     .pos = JOURNAL_HEAD_LEN + slot * JOURNAL_BLOCK };
+	s->ring_pending = s->ring_unsubmitted = 1;
+	ring_submit_rest(s);
+	return (unsigned)blocks;
+}
+
 void journal_kick(struct store *s)
 {
 	const struct journal *j = &s->journal;
@@ -289,7 +305,7 @@ void journal_kick(struct store *s)
 	}
 	put_all(s);
 	/* A moved start frees room only when it has been told. */
-	if (j->payload_len || j->pad_blocks ||
+	if (j->payload_len ||
 	    (j->start > j->usable && journal_used(j) > j->block_cnt / 2 * JOURNAL_BLOCK))
 		ring_write(s);
 }

@@ -389,7 +389,11 @@ struct store {
 
 	struct {
 		bool is_wanted, has_spooled;
-		uint64_t seed, end_block; /* it is complete when this ring reaches this block */
+		/* The blocks of this ring that remain. Those before 0 are what the file had before.
+		 */
+		uint64_t seed;
+		int64_t next_block, end_block; /* -1: the end has yet to be taken */
+		bool has_zeroed;	       /* in the last turn */
 		/* For CLEAN_ERASE. Its index is 0 if the log has got other records since. */
 		struct erased_keys keys;
 		bool wants_turn; /* an erasure has found the cleaner busy */
@@ -455,8 +459,7 @@ void allocation_on_disk(struct store *s);
 bool saving_on_disk(struct store *s, struct disk_req *req);
 
 /* erase.c */
-/* If it returns true, call journal_kick() next. */
-bool erasure_tick(struct store *s);
+void erasure_tick(struct store *s);
 /* CLEAN_ERASE has gone through all its segments. */
 void erasure_on_rewritten(struct store *s);
 
@@ -664,6 +667,8 @@ void ring_make_step(struct store *s);
 void ring_step(struct store *s);
 /* Starts the next step that moves journal.usable past this block. */
 void ring_release(struct store *s, uint64_t block);
+/* In place of a write, overwrites up to cnt unused blocks from this slot. Returns their number. */
+unsigned ring_zero(struct store *s, uint64_t slot, unsigned cnt);
 /* old: the ring that it takes the place of; zeros: none. */
 MUST_CHECK int ring_begin(struct store *s, int fd, uint64_t block_cnt,
 			  const struct journal_head *old);

@@ -437,8 +437,7 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	sync_aged(s);
 	sync_early(s);
 	deletion_tick(s);
-	if (erasure_tick(s))
-		journal_kick(s);
+	erasure_tick(s);
 	store_kick(s);
 }
 

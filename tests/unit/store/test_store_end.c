@@ -2,6 +2,7 @@
  * What ends: partitions that are deleted, stops, lives that left something behind, lost files.
  */
 #include "store/checkpoint.h"
+#include "store/erase.h"
 #include "store/log/segment.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
@@ -725,6 +726,73 @@ static void test_a_failure_in_a_tick_is_an_event(void **state)
 	assert_int_equal(f->failed, 1);
 }
 
+static bool is_in_journal(struct fixture *f, const char *text)
+{
+	size_t len = 0;
+	const void *bytes = simdisk_bytes(f->sim, "journal", &len);
+
+	return memmem(bytes, len, text, strlen(text));
+}
+
+static void store_line(struct fixture *f, struct plog *p, const char *line)
+{
+	/* The first fsync of a segment bypasses the journal. */
+	for (unsigned i = 0; i < 3 && !is_in_journal(f, line); i++) {
+		assert_int_equal(append(f, p, line), 0);
+		assert_int_equal(store_fsync(f->s, p, NOW, 1), -EINPROGRESS);
+		pump(f);
+	}
+	assert_true(is_in_journal(f, line));
+}
+
+/* Returns the bytes that were written to the journal. */
+static size_t erase_journal(struct fixture *f)
+{
+	size_t len = 0;
+
+	store_erase_journal(f->s);
+	for (unsigned i = 0; store_is_erasing_journal(f->s); i++) {
+		assert_true(i < 1000);
+		store_tick(f->s, NOW - 5000 + f->mono_ms, f->mono_ms);
+		for (struct disk_req *req; (req = disk_reap(f->d));) {
+			len += req->op == DISK_OP_WRITE ? req->len : 0;
+			store_on_disk(f->s, req);
+		}
+	}
+	return len;
+}
+
+static void test_an_erasure_overwrites_only_new_blocks(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *p;
+	int64_t end;
+
+	open_ok(f);
+	tick(f, 0);
+	p = plog_ok(f, 0, &PLOG);
+	store_line(f, p, "of the previous run\n");
+	close_ok(f);
+	open_ok(f);
+	tick(f, 0);
+	p = plog_ok(f, 0, &PLOG);
+	assert_true(is_in_journal(f, "of the previous run"));
+	erase_journal(f);
+	assert_false(is_in_journal(f, "of the previous run"));
+	/* The ring wraps several times. */
+	for (unsigned i = 0; i < 400; i++) {
+		store_line(f, p, "secret\n");
+		assert_true(erase_journal(f) <= 8 * JOURNAL_BLOCK);
+		assert_false(is_in_journal(f, "secret"));
+	}
+	store_line(f, p, "last\n");
+	end = p->next_offset;
+	bury(f);
+	simdisk_crash(f->sim, 1);
+	open_ok(f);
+	assert_int_equal(plog_ok(f, 0, &PLOG)->next_offset, end);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -752,6 +820,7 @@ int main(void)
 		CASE(test_a_checkpoint_is_as_long_as_its_slots),
 		CASE(test_a_stop_meets_the_request_of_another),
 		CASE(test_a_failure_in_a_tick_is_an_event),
+		CASE(test_an_erasure_overwrites_only_new_blocks),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
