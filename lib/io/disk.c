@@ -57,6 +57,7 @@ struct io_disk {
 	struct pools pools;
 	struct reclaimer reclaimer;
 	struct page_watches watches;
+	struct recent_reads recent;
 	_Atomic uint32_t *progress; /* NULL on a helper thread */
 };
 
@@ -147,11 +148,12 @@ static int io_close(struct disk *d, int fd)
 
 static bool io_is_warm(struct disk *d, int fd, uint64_t pos, size_t len)
 {
-	const bool is_warm = page_cache_has(fd, pos, len);
+	struct io_disk *io = io_disk_of(d);
 
-	if (!is_warm)
-		page_watch_end(&io_disk_of(d)->watches, fd);
-	return is_warm;
+	if (page_cache_has(fd, pos, len))
+		return true;
+	page_watch_end(&io->watches, fd);
+	return recent_reads_have(&io->recent, fd, pos, len);
 }
 
 /* XFS refuses RWF_NOWAIT while the I/O thread appends to the file, which takes only a moment. */
@@ -637,6 +639,9 @@ static struct disk_req *io_reap(struct disk *d)
 
 	reclaim_reap(&io->reclaimer);
 	req = req ?: pools_reap(&io->pools);
+	/* With a page cache, a later miss is an eviction, so only reads that bypass it count. */
+	if (req && req->op == DISK_OP_READ && req->res > 0 && !page_cache_has(req->fd, req->pos, 1))
+		recent_reads_put(&io->recent, req->fd, req->pos, req->len);
 	if (req && req == io->timed) {
 		route_on_write(&io->route, clock_read_us(CLOCK_MONOTONIC) - io->timed_us);
 		io->timed = NULL;

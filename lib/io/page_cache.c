@@ -67,6 +67,19 @@ bool page_cache_has(int fd, uint64_t pos, size_t len)
 	return has_pages(fd, &range, page);
 }
 
+void recent_reads_put(struct recent_reads *all, int fd, uint64_t pos, size_t len)
+{
+	all->v[all->next++ % ARRAY_CNT(all->v)] = (struct recent_read){ fd, pos, pos + len };
+}
+
+bool recent_reads_have(const struct recent_reads *all, int fd, uint64_t pos, size_t len)
+{
+	for (const struct recent_read *r = all->v; r < all->v + ARRAY_CNT(all->v); r++)
+		if (r->fd == fd && r->pos <= pos && pos + len <= r->end)
+			return true;
+	return false;
+}
+
 /* ---- Watches ---- */
 
 bool page_watch_exists(const struct page_watches *w, int fd)

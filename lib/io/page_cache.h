@@ -21,6 +21,19 @@ struct page_watches {
 /* Whether a read of these bytes would not need the device. It loads nothing. */
 bool page_cache_has(int fd, uint64_t pos, size_t len);
 
+/* The ranges that were last prefetched. A file system with its own cache, such as ZFS, has them in
+ * memory although page_cache_has() denies that. */
+struct recent_reads {
+	struct recent_read {
+		int fd;
+		uint64_t pos, end;
+	} v[64];
+	unsigned next;
+};
+
+void recent_reads_put(struct recent_reads *all, int fd, uint64_t pos, size_t len);
+bool recent_reads_have(const struct recent_reads *all, int fd, uint64_t pos, size_t len);
+
 /* The file must be shorter than a page, or an earlier read could have left a mark at which a later
  * one starts to read ahead, unnoticed. Returns false if the file cannot be watched, for example
  * because another program has it open. */
