@@ -6,11 +6,14 @@
  */
 #include "fusefs/session.h"
 
+#include "lib/base/word_parse.h"
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Bounds the pause of the event loop. */
@@ -61,13 +64,20 @@ static bool has_failed(int32_t tid)
 	       (!may_trace(tid) && read_stat(session_tgid(tid), STAT_FLAGS) & PF_SIGNALED);
 }
 
-/* Terminals have inode numbers as small as those of the files in cluster/. */
-static bool is_terminal(DIR *dir, const char *name)
+/* Rules out most descriptors at a tenth of the cost of fdinfo. A socket or a pipe has no path, and
+ * the link's mode is the descriptor's access. Devices have inode numbers as small as those of the
+ * files in cluster/. */
+static bool is_writable_file(DIR *dir, const char *name)
 {
-	char link[sizeof("/dev/pts/")] = "";
+	char link[sizeof("/dev/null") + 1] = "";
+	struct stat st;
 
-	return readlinkat(dirfd(dir), name, link, sizeof(link) - 1) > 0 &&
-	       !strcmp(link, "/dev/pts/");
+	if (readlinkat(dirfd(dir), name, link, sizeof(link) - 1) < 0)
+		return true;
+	if (*link != '/' || !strcmp(link, "/dev/null") ||
+	    word_starts_with(word_of(link), "/dev/pts/"))
+		return false;
+	return fstatat(dirfd(dir), name, &st, AT_SYMLINK_NOFOLLOW) || st.st_mode & S_IWUSR;
 }
 
 /* stat() would send a request to this broker, so the inode comes from fdinfo (Linux 5.14). */
@@ -75,7 +85,7 @@ static enum session_close find_duplicate(int32_t tid, uint64_t ino)
 {
 	enum session_close found = SESSION_CLOSE_LAST;
 	const struct dirent *e;
-	uint64_t other, flags;
+	uint64_t other;
 	char path[64];
 	DIR *dir;
 
@@ -84,13 +94,13 @@ static enum session_close find_duplicate(int32_t tid, uint64_t ino)
 	if (!dir)
 		return SESSION_CLOSE_UNKNOWN;
 	for (int cnt = 0; found == SESSION_CLOSE_LAST && (e = readdir(dir)); cnt++) {
-		if (*e->d_name == '.')
+		if (cnt <= DESCRIPTOR_CNT_MAX &&
+		    (*e->d_name == '.' || !is_writable_file(dir, e->d_name)))
 			continue;
 		snprintf(path, sizeof(path), "fdinfo/%.10s", e->d_name);
 		if (cnt > DESCRIPTOR_CNT_MAX || !read_number(tid, path, "ino:", &other))
 			found = SESSION_CLOSE_UNKNOWN;
-		else if (other == ino && read_number(tid, path, "flags:", &flags) &&
-			 (flags & O_ACCMODE) != O_RDONLY && !is_terminal(dir, e->d_name))
+		else if (other == ino)
 			found = SESSION_CLOSE_DUPLICATE;
 	}
 	closedir(dir);
