@@ -143,7 +143,7 @@ daemon/broker_SRC := broker.c broker_bucket.c broker_health.c broker_host.c brok
 	broker_topic_changes.c broker_topics.c control.c control_create.c control_elect.c \
 	control_jobs.c control_trim.c counters.c follower.c forecast.c gathering.c horizon.c \
 	key_guard.c metrics.c scrape.c setting_log.c shared_settings.c control_erase.c \
-	key_erasure.c
+	key_erasure.c letter_erasure.c
 daemon/broker_USES := daemon/registry daemon/trash lib/quota daemon/report lib/record lib/protocol \
 	store lib/net raft/metadata lib/schema replication fusefs daemon/config raft/metalog \
 	daemon/core daemon/coordinators/groups daemon/coordinators/producers \

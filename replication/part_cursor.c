@@ -2,6 +2,7 @@
 #include "replication/part_cursor.h"
 #include "replication/part_erase.h"
 #include "replication/part_fitness.h"
+#include "replication/part_keys.h"
 #include "replication/part_replica.h"
 
 #include "lib/base/log.h"
@@ -362,6 +363,33 @@ enum part_result part_cursor_get(struct part_cursor *c, struct be_partition *p, 
 {
 	part_cursor_seek(c, p, offset, offset + 1);
 	return part_cursor_next(c, ret);
+}
+
+enum part_result part_cursor_key_last(struct part_cursor *c, struct be_partition *p,
+				      const uint8_t *key, uint32_t key_len,
+				      struct part_reading *ret)
+{
+	const struct batch *b = NULL;
+	enum part_result result;
+	struct outer outer;
+	int r;
+
+	part_cursor_seek(c, p, 0, INT64_MAX);
+	result = part_cursor_open(c, ret);
+	if (result != READ_END)
+		return result;
+	outer = enter(c);
+	r = part_key_last(p, (struct record_key){ key, key_len }, &b);
+	if (r == -ENODATA || r == -EOPNOTSUPP || r == -ENAMETOOLONG) {
+		result = advance(c, c->offset, READ_END, ret);
+	} else if (r) {
+		result = fail(c, r, ret);
+	} else {
+		ret->batch = b;
+		result = advance(c, b->head.base_offset + 1, READ_RECORDS, ret);
+	}
+	leave(c, outer);
+	return result;
 }
 
 /* After an error, the next read finds the records again and repeats the sync. */

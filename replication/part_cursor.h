@@ -95,6 +95,11 @@ enum part_result part_cursor_next(struct part_cursor *c, struct part_reading *re
 /* Reads the record at one offset. */
 enum part_result part_cursor_get(struct part_cursor *c, struct be_partition *p, int64_t offset,
 				 struct part_reading *ret);
+/* Reads a key's newest record, which may be a tombstone, like part_key_last(). READ_END means that
+ * the key has none, or that the topic's index cannot tell. */
+enum part_result part_cursor_key_last(struct part_cursor *c, struct be_partition *p,
+				      const uint8_t *key, uint32_t key_len,
+				      struct part_reading *ret);
 /*
  * Call this before relying on records that a search has just found. In a cluster, they count only
  * if they were synced before the read: a later sync also succeeds if all replicas have lost them in

@@ -2,6 +2,7 @@
 #include "daemon/broker/broker_health.h"
 #include "daemon/broker/control.h"
 #include "daemon/broker/follower.h"
+#include "daemon/broker/letter_erasure.h"
 #include "daemon/broker/scrape.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/codec_queue.h"
@@ -741,6 +742,7 @@ void broker_fini(struct broker *b)
 	counters_fini(&b->counters);
 	horizons_fini(&b->horizons);
 	timer_cancel(&b->key_erasure.step);
+	letter_erasures_free(b);
 	parts_drop_waiters(b->host.parts);
 	if (b->front.host)
 		streams_fini(&b->streams);

@@ -103,6 +103,10 @@ static void on_forwarded(struct host *host, uint32_t node, const struct forwarde
 		coordinator_on_unfinished(host->groups, node, data, len);
 		return;
 	}
+	if (head->kind == FORWARDED_ASK_CONSUMERS || head->kind == FORWARDED_CONSUMERS) {
+		coordinator_on_consumers(host->groups, node, head, data, len);
+		return;
+	}
 	if (head->kind == FORWARDED_HORIZON) {
 		horizons_on_report(&broker_of(host)->horizons, host, node, data, len);
 		return;

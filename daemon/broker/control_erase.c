@@ -1,11 +1,12 @@
 /*
  * `erase TOPIC KEY` in cluster/control. It appends a tombstone, waits until that is durable, and
  * then commits the erasure of the key's earlier records. The tombstone comes first because its
- * offset says which records those are. A mirror uses the tombstone of its source. No
- * message or log line has the key.
+ * offset says which records those are. A mirror uses the tombstone of its source. The key's dead
+ * letters come last (letter_erasure.h). No message or log line has the key.
  */
 #include "daemon/broker/control.h"
 
+#include "daemon/broker/letter_erasure.h"
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
 #include "lib/base/word_parse.h"
@@ -20,7 +21,7 @@
 	"usage: erase TOPIC KEY, as the only line in its write; "                                  \
 	"spell a key with a space as in %%a%%20b"
 
-/* A request that waits for its tombstone. It has a reference to the topic. */
+/* A request that waits for its tombstone or its command. It has a reference to the topic. */
 struct pending_erase {
 	struct list link; /* broker.trims */
 	struct broker *b;
@@ -28,7 +29,9 @@ struct pending_erase {
 	struct part_appended tombstone;
 	struct erased_key key;
 	uint32_t uid;
-	struct completion stored, *token;
+	struct completion stored, committed, *token;
+	size_t key_len;
+	char key_text[];
 };
 
 static bool is_space(char c)
@@ -83,12 +86,30 @@ static int commit(struct pending_erase *e, struct be_why *why)
 	/* A leader accepts an append only from a broker that knows its epoch. */
 	e->key.epoch = p->replica ? part_leader_epoch(p) : part_epoch(p);
 	cmd = command_of(e);
-	r = broker_propose(e->b, &cmd, e->token, why);
+	r = broker_propose(e->b, &cmd, &e->committed, why);
 	if (r == -EINPROGRESS)
 		LOG_AT(LOG_INFO, p->topic->name, 0,
 		       "user %u is erasing the key of the tombstone at offset %lld of partition %u",
 		       e->uid, (long long)e->key.end, p->number);
 	return r;
+}
+
+static int erase_letters(const struct pending_erase *e)
+{
+	return letter_erasure_begin(e->b, e->part->topic, (struct word){ e->key_text, e->key_len },
+				    e->key.end, e->uid, e->token);
+}
+
+static void on_committed(struct completion *committed, int err, const struct be_why *why)
+{
+	struct pending_erase *e = CONTAINER_OF(committed, struct pending_erase, committed);
+
+	err = err ?: erase_letters(e);
+	if (err != -EINPROGRESS)
+		complete(e->token, err, why);
+	host_topic_unref(&e->b->host, e->part->topic);
+	list_remove(&e->link);
+	free(e);
 }
 
 static void on_stored(struct completion *stored, int err, const struct be_why *reason)
@@ -98,10 +119,7 @@ static void on_stored(struct completion *stored, int err, const struct be_why *r
 
 	err = err ?: commit(e, &why);
 	if (err != -EINPROGRESS)
-		complete(e->token, err, &why);
-	host_topic_unref(&e->b->host, e->part->topic);
-	list_remove(&e->link);
-	free(e);
+		on_committed(&e->committed, err, &why);
 }
 
 /* An earlier tombstone would leave the later values, so it must be the key's newest record. */
@@ -134,6 +152,9 @@ static int get_tombstone(struct pending_erase *e, const uint8_t *key, size_t len
 	struct be_partition *p = e->part;
 	int r = broker_check(&e->b->host, &cmd, why->text);
 
+	if (!r && !p->topic->has_key_index)
+		return why_fail(why, -EOPNOTSUPP,
+				"only a topic with key.index=true can erase a key");
 	if (!r && p->topic->has_stray_key)
 		return why_fail(why, -EOPNOTSUPP, "%s", part_error(p, -EOPNOTSUPP));
 	r = r ?: disk_random(e->b->host.disk, &e->key.seed, sizeof(e->key.seed));
@@ -152,21 +173,26 @@ static int get_tombstone(struct pending_erase *e, const uint8_t *key, size_t len
 static int erase(struct broker *b, uint32_t uid, struct be_partition *p, const uint8_t *key,
 		 size_t len, struct completion *token, struct be_why *why)
 {
-	struct pending_erase *e = malloc(sizeof(*e));
+	struct pending_erase *e = malloc(sizeof(*e) + len);
 	int r;
 
 	if (!e)
 		return -ENOMEM;
-	*e = (struct pending_erase){
-		.b = b, .part = p, .uid = uid, .stored.done = on_stored, .token = token
-	};
-	r = get_tombstone(e, key, len, why);
+	*e = (struct pending_erase){ .b = b,
+				     .part = p,
+				     .uid = uid,
+				     .stored.done = on_stored,
+				     .committed.done = on_committed,
+				     .token = token,
+				     .key_len = len };
+	memcpy(e->key_text, key, len);
+	r = get_tombstone(e, key, len, why) ?: commit(e, why);
 	if (r == -EINPROGRESS) {
 		p->topic->refs++;
 		list_put(&b->trims, &e->link);
 		return r;
 	}
-	r = r ?: commit(e, why);
+	r = r ?: erase_letters(e);
 	free(e);
 	return r;
 }

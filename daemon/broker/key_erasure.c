@@ -325,7 +325,7 @@ void key_erasure_on_topic(struct broker *b, struct be_topic *t, const struct met
 	const uint32_t change_cnt = e->change_cnt;
 	struct erasure_report own;
 
-	e->is_possible = mt->own.key_index;
+	e->is_possible = mt->own.key_index || mt->erasures;
 	if (!mt->erasures)
 		return;
 	if (b->host.ready && mt->erasures->cnt < e->pending_cnt)

@@ -19,6 +19,7 @@ struct key_erasure {
 	uint64_t target;  /* the cycle covers the erasures up to this index */
 	struct completion proposal;
 	bool is_proposing;
+	struct list letters; /* letter_erasure.c; not initialized until it is needed */
 };
 
 struct broker;

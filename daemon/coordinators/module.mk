@@ -20,7 +20,8 @@ daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator
 	coordinator_expiry.c coordinator_retain.c \
 	coordinator_age.c coordinator_problems.c coordinator_watch.c \
 	coordinator_who.c coordinator_lag.c \
-	redrive_command.c redrive_job.c redrive_state.c redrive_step.c redrive_target.c
+	redrive_audience.c redrive_command.c redrive_job.c redrive_state.c redrive_step.c \
+	redrive_target.c
 daemon/coordinators/groups_USES := daemon/coordinators/commit lib/record daemon/coordinators/core \
 	raft/metadata replication/part.h replication/part_cursor.h replication/part_import.h \
 	replication/record_check.h daemon/core lib/protocol

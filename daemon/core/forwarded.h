@@ -20,8 +20,10 @@ enum forwarded_kind {
 	FORWARDED_OFFSETS_STORED,
 	FORWARDED_ASK_HEALTH, /* see daemon/broker/broker_health.c */
 	FORWARDED_HEALTH,
-	FORWARDED_UNFINISHED, /* see daemon/coordinators/groups/coordinator_retain.c */
-	FORWARDED_HORIZON,    /* see daemon/broker/horizon.h */
+	FORWARDED_UNFINISHED,	 /* see daemon/coordinators/groups/coordinator_retain.c */
+	FORWARDED_HORIZON,	 /* see daemon/broker/horizon.h */
+	FORWARDED_ASK_CONSUMERS, /* see daemon/coordinators/groups/redrive_audience.c */
+	FORWARDED_CONSUMERS,
 	FORWARDED_KIND_CNT,
 };
 

@@ -11,6 +11,20 @@ void erased_key_identify(struct erased_key *k, const void *key, size_t len)
 	hash_xxh3_128(key, len, k->seed, k->hash);
 }
 
+void erased_key_identify_last(struct erased_key *k, const void *key, size_t len)
+{
+	k->prefix = (uint32_t)hash_xxh3(key, len);
+	hash_xxh3_128(key, len, ~k->seed, k->hash);
+}
+
+static bool has_hash(const struct erased_key *k, const void *key, size_t len, uint64_t seed)
+{
+	uint64_t hash[2];
+
+	hash_xxh3_128(key, len, seed, hash);
+	return hash[0] == k->hash[0] && hash[1] == k->hash[1];
+}
+
 void erased_keys_add(struct erased_keys *all, const struct erased_key *k)
 {
 	all->v[all->cnt++] = *k;
@@ -36,12 +50,11 @@ const struct erased_key *erased_keys_find(const struct erased_keys *all, const v
 	for (uint32_t i = ARRAY_SEARCH(k, 0, all->cnt, all->v[k].prefix < prefix);
 	     i < all->cnt && all->v[i].prefix == prefix; i++) {
 		const struct erased_key *k = &all->v[i];
-		uint64_t hash[2];
 
 		if (offset >= k->end || epoch > k->epoch)
 			continue;
-		hash_xxh3_128(key, key_len, k->seed, hash);
-		if (hash[0] == k->hash[0] && hash[1] == k->hash[1])
+		if (has_hash(k, key, key_len, k->seed) ||
+		    (offset == k->end - 1 && has_hash(k, key, key_len, ~k->seed)))
 			return k;
 	}
 	return NULL;

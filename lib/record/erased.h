@@ -33,6 +33,9 @@ struct erased_keys {
 
 /* Sets the prefix and the hash. The seed must be set. */
 void erased_key_identify(struct erased_key *k, const void *key, size_t len);
+/* Like erased_key_identify(), for an erasure of only the record at end - 1. Its hash has the
+ * inverted seed. */
+void erased_key_identify_last(struct erased_key *k, const void *key, size_t len);
 /* The keys must be added in the order of their prefixes, or be sorted afterwards. */
 void erased_keys_add(struct erased_keys *all, const struct erased_key *k);
 void erased_keys_sort(struct erased_keys *all);

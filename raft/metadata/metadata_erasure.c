@@ -141,7 +141,7 @@ static int check_begin(const struct metadata *md, const struct metadata_topic *t
 		return sentence_fail(ret_message, -ENOENT, "the topic no longer exists");
 	if (t->is_internal || metadata_is_audit_topic(md, t->id))
 		return sentence_fail(ret_message, -EPERM, "%s is an internal topic", t->name);
-	if (!t->own.key_index)
+	if (!t->own.key_index && metadata_version(md) < SINCE_LETTER_ERASURE)
 		return sentence_fail(ret_message, -EOPNOTSUPP,
 				     "only a topic with key.index=true can erase a key");
 	if (cmd->erasure.key.end < 0)

@@ -38,6 +38,12 @@ void redrive_run_fini(struct redrive_run *run)
 	*run = (struct redrive_run){};
 }
 
+static bool has_extension(const struct redrive_run *run)
+{
+	return *run->options.group || *run->options.to || run->options.sends_outdated ||
+	       run->outdated_cnt;
+}
+
 void redrive_run_encode(const struct redrive_run *run, struct buf *out)
 {
 	buf_put_u8(out, RECORD_VERSION);
@@ -55,6 +61,25 @@ void redrive_run_encode(const struct redrive_run *run, struct buf *out)
 		buf_put_le32(out, run->who.groups[i]);
 	for (uint32_t i = 0; i < run->range_cnt; i++)
 		put_range(&run->ranges[i], out);
+	if (!has_extension(run))
+		return;
+	buf_put_word16(out, word_of(run->options.group));
+	buf_put_word16(out, word_of(run->options.to));
+	buf_put_u8(out, run->options.sends_outdated);
+	buf_put_le64(out, run->outdated_cnt);
+}
+
+static int get_extension(struct cursor *in, struct redrive_run *run)
+{
+	struct redrive_options *o = &run->options;
+	uint8_t flag;
+
+	cur_copy_str(in, cur_get_le16(in), sizeof(o->group) - 1, o->group);
+	cur_copy_str(in, cur_get_le16(in), sizeof(o->to) - 1, o->to);
+	flag = cur_get_u8(in);
+	o->sends_outdated = flag;
+	run->outdated_cnt = cur_get_le64(in);
+	return in->err || cur_left(in) || flag > 1 || !has_extension(run) ? -EBADMSG : 0;
 }
 
 int redrive_run_decode(const void *data, size_t len, struct redrive_run *ret)
@@ -76,7 +101,7 @@ int redrive_run_decode(const void *data, size_t len, struct redrive_run *ret)
 	ret->who.group_cnt = cur_get_le32(&in);
 	ret->range_cnt = cur_get_le32(&in);
 	if (in.err || ret->state > REDRIVE_CANCELED ||
-	    cur_left(&in) != 4ULL * ret->who.group_cnt + (uint64_t)RANGE_LEN * ret->range_cnt)
+	    cur_left(&in) < 4ULL * ret->who.group_cnt + (uint64_t)RANGE_LEN * ret->range_cnt)
 		return -EBADMSG;
 	ret->who.groups = calloc(ret->who.group_cnt + 1, sizeof(*ret->who.groups));
 	ret->ranges = calloc(ret->range_cnt + 1, sizeof(*ret->ranges));
@@ -87,7 +112,7 @@ int redrive_run_decode(const void *data, size_t len, struct redrive_run *ret)
 	for (uint32_t i = 0; i < ret->range_cnt; i++)
 		if (!get_range(&in, &ret->ranges[i]))
 			return -EBADMSG;
-	return 0;
+	return cur_left(&in) ? get_extension(&in, ret) : 0;
 }
 
 /* ---- Steps ---- */

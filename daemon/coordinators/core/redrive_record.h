@@ -10,6 +10,7 @@
 
 #include "lib/base/buf.h"
 #include "lib/base/identity.h"
+#include "lib/base/limits.h"
 
 #define REDRIVE_ERROR_LEN 400U
 /* A step costs two syncs, whatever its size. These bounds keep its record below 8 KiB. */
@@ -44,6 +45,15 @@ struct redrive_run {
 	char error[REDRIVE_ERROR_LEN]; /* why the first dead letter was not sent, or "" */
 	struct redrive_range *ranges;  /* owned */
 	uint32_t range_cnt;
+
+	/* Unless one of these is set, the record has the form that wire version 12 can read. */
+	struct redrive_options {
+		char group[GROUP_NAME_MAX + 1]; /* only this group's dead letters; "": all */
+		char to[TOPIC_NAME_MAX + 1];	/* "": the topics that they name */
+		bool sends_outdated;
+	} options;
+	uint64_t
+		outdated_cnt; /* the dead letters that stay pending because their key has changed */
 };
 
 /* A target partition. It gets its records of the step as one batch. */

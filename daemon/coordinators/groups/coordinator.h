@@ -63,6 +63,10 @@ void coordinator_on_hold(struct coordinator *c, uint32_t node, const struct hold
 void coordinator_step_holds(struct coordinator *c);
 /* Handles FORWARDED_UNFINISHED. Accepts NULL. */
 void coordinator_on_unfinished(struct coordinator *c, uint32_t node, const void *data, size_t len);
+/* Handles FORWARDED_ASK_CONSUMERS and FORWARDED_CONSUMERS. Accepts NULL. */
+struct forwarded;
+void coordinator_on_consumers(struct coordinator *c, uint32_t node, const struct forwarded *head,
+			      const void *data, size_t len);
 /* plog_config.retained_from. ctx is the host. */
 int64_t coordinator_retained_from(void *ctx, const uint8_t topic_id[16], uint32_t partition);
 /* Takes NULL. */

@@ -647,15 +647,6 @@ void letter_free(struct coordinator *c, struct letter *l);
 /* At a start: the step that a stop interrupted. Blocking. */
 MUST_CHECK int letter_resume(struct coordinator *c, struct coord_group *g, struct be_topic *t,
 			     uint32_t partition, const struct group_intent *i);
-/* The place of the record that a dead letter is a copy of. */
-struct letter_origin {
-	char topic[TOPIC_NAME_MAX + 1];
-	uint32_t partition; /* UINT32_MAX: unknown */
-};
-/* Removes the headers of the last rejection. *ret borrows from `letter` and `headers`. Fails with
- * -ENOMSG if the record is not a dead letter, or with -ENOMEM. */
-MUST_CHECK int letter_unwrap(const struct record *letter, struct buf *headers,
-			     struct letter_origin *ret_origin, struct record *ret);
 
 /* The redrives of dead letters (redrive_impl.h). */
 /* Call in each round. */

@@ -17,8 +17,6 @@
 #include "daemon/coordinators/core/queue.h"
 #include "lib/base/assert.h"
 #include "lib/base/hash.h"
-#include "lib/base/name.h"
-#include "lib/base/word_parse.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -169,61 +167,12 @@ static int make_letter(const struct letter *l, const struct record *rec, uint32_
 			  (uint32_t)reason_len);
 	put_number(headers, "dlq.deliveries", deliveries);
 	put_number(headers, "dlq.timestamp", rec->timestamp_ms);
+	put_header(headers, "dlq.group", l->g->be.name);
 	*ret = *rec;
 	ret->headers = headers->data;
 	ret->headers_len = (uint32_t)headers->len;
 	ret->timestamp_ms = RECORD_NO_TIMESTAMP;
 	ret->offset = -1;
-	return buf_err(headers);
-}
-
-/* Returns false at the end. A null value has a NULL text. */
-static bool next_header(struct cursor *in, struct word *ret_name, struct word *ret_value)
-{
-	uint32_t name_len, value_len;
-	const uint8_t *name, *value;
-
-	if (!cur_left(in) || record_header_next(in, &name, &name_len, &value, &value_len))
-		return false;
-	*ret_name = (struct word){ (const char *)name, name_len };
-	*ret_value = value_len == RECORD_NULL ? (struct word){}
-					      : (struct word){ (const char *)value, value_len };
-	return true;
-}
-
-int letter_unwrap(const struct record *letter, struct buf *headers,
-		  struct letter_origin *ret_origin, struct record *ret)
-{
-	struct word name, value, topic = {};
-	uint64_t partition = UINT32_MAX;
-	size_t own_len = 0;
-	struct cursor in;
-
-	/* The record may have such a header of its own, or from an earlier rejection. */
-	cur_init(&in, letter->headers, letter->headers_len);
-	for (size_t pos = 0; next_header(&in, &name, &value); pos = in.pos) {
-		if (word_is(name, "dlq.topic")) {
-			topic = value;
-			own_len = pos;
-		}
-	}
-	if (!topic.len || topic_name_check_len(topic.text, topic.len))
-		return -ENOMSG;
-	buf_reset(headers);
-	buf_put(headers, letter->headers, own_len);
-	cur_init(&in, letter->headers + own_len, letter->headers_len - own_len);
-	for (size_t pos = 0; next_header(&in, &name, &value); pos = in.pos) {
-		if (!word_starts_with(name, "dlq."))
-			buf_put(headers, in.data + pos, in.pos - pos);
-		else if (word_is(name, "dlq.partition"))
-			(void)word_parse_uint(value, UINT32_MAX, &partition);
-	}
-	snprintf(ret_origin->topic, sizeof(ret_origin->topic), "%.*s", (int)topic.len, topic.text);
-	ret_origin->partition = (uint32_t)partition;
-	*ret = *letter;
-	ret->headers = headers->data;
-	ret->headers_len = (uint32_t)headers->len;
-	ret->timestamp_ms = RECORD_NO_TIMESTAMP;
 	return buf_err(headers);
 }
 

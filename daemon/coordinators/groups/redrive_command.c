@@ -5,12 +5,15 @@
  *   start PARTITION OFFSET    sends one, and returns when it is sent
  *   cancel                    ends the run after its current step
  *
+ * Both forms of `start` take the words group=GROUP, to=TOPIC, all-groups and outdated.
+ *
  * A request gets the ends of the partitions, checks the dead letters, creates the group if there is
  * none, and then stores the run. It holds no pointer to the group, and looks it up in each round.
  * The group's own permissions do not apply: its marks follow from what the caller may send.
  */
 #include "daemon/coordinators/groups/redrive_impl.h"
 
+#include "lib/base/name.h"
 #include "lib/base/word_parse.h"
 
 #include <errno.h>
@@ -18,7 +21,15 @@
 
 /* One user's share of the requests and jobs. A job holds the records of one step. */
 #define REDRIVE_CNT_MAX 16U
-#define USAGE "usage: start [PARTITION OFFSET], or cancel"
+#define USAGE                                                                                      \
+	"usage: start [PARTITION OFFSET] [group=GROUP] [all-groups | to=TOPIC] [outdated], or "    \
+	"cancel"
+
+struct start_line {
+	struct redrive_options options;
+	struct redrive_range only; /* if is_single */
+	bool is_single, allows_all_groups;
+};
 
 struct request {
 	struct list link;
@@ -27,7 +38,9 @@ struct request {
 	struct completion *token;
 	struct redrive_run run; /* its ID is the one that it would get */
 	uint32_t uid;
-	bool is_single;
+	bool is_single, allows_all_groups;
+	char sole_group[GROUP_NAME_MAX + 1];
+	struct redrive_audience audience;
 	struct part_cursor source;
 	struct marks marks;
 	struct buf headers;
@@ -63,13 +76,16 @@ static int find_ends(struct request *q, struct be_why *why)
 
 static int check_record(struct request *q, const struct record *rec, struct be_why *why)
 {
-	struct be_partition *to;
-	uint64_t len;
-	int err = redrive_find_target(q->c, &q->run.who, rec, &q->headers, &to, &len, why);
+	struct redrive_target to;
+	int err = redrive_find_target(q->c, &q->run, q->sole_group, rec, &q->headers, &to, why);
 
+	if (!err && to.is_origin && !q->allows_all_groups)
+		err = redrive_audience_add(&q->audience, to.part->topic, to.origin.group);
+	if (err == -ESRCH && q->is_single)
+		return why_fail(why, -EINVAL, "the dead letter does not belong to that group");
 	if (err == -ENOMSG && q->is_single)
 		return why_fail(why, -EINVAL, "the record has no valid header dlq.topic");
-	if (err == -ENOMSG)
+	if (err == -ENOMSG || err == -ESRCH)
 		return 0;
 	if (err == -EACCES || err == -ENOMEM)
 		return err;
@@ -127,6 +143,8 @@ static int check_letters(struct request *q, const struct coord_group *g, struct 
 		q->run.total = q->checked_cnt = 0;
 		q->next = q->first_err = 0;
 		q->has_sendable = false;
+		buf_fini(&q->audience.targets);
+		q->audience = (struct redrive_audience){};
 		*q->run.error = '\0';
 	}
 	while (!err && q->checked_cnt < q->run.range_cnt) {
@@ -184,14 +202,18 @@ static int create_group(struct request *q, struct be_why *why)
 static int start_run(struct request *q, struct coord_group *g, struct be_why *why)
 {
 	struct coord_redrive *r = calloc(1, sizeof(*r));
-	struct redrive_job *j = r ? redrive_job_new(g, q->topic, q->uid) : NULL;
-	int err = j ? 0 : -ENOMEM;
+	struct redrive_job *j = r && q->has_sendable ? redrive_job_new(g, q->topic, q->uid) : NULL;
+	int err = j || (r && !q->has_sendable) ? 0 : -ENOMEM;
 
 	q->run.started_ms = q->c->host->now_ms;
-	if (!err) {
+	q->run.state = j ? REDRIVE_RUNNING : REDRIVE_FINISHED;
+	if (j)
 		j->step.run_id = q->run.id;
-		err = redrive_write(g, &q->run, &j->step, false, NULL);
-	}
+	else
+		q->run.range_cnt = 0;
+	if (!err)
+		err = redrive_write(g, &q->run, &(struct redrive_step){ .run_id = q->run.id },
+				    false, NULL);
 	if (err) {
 		redrive_job_free(j);
 		free(r);
@@ -204,7 +226,7 @@ static int start_run(struct request *q, struct coord_group *g, struct be_why *wh
 	q->run = (struct redrive_run){};
 	g->redrive = r;
 	coord_sync(g);
-	if (!q->is_single)
+	if (!q->is_single || !j)
 		return coord_keep(q->c, g, q->token);
 	j->token = q->token;
 	return -EINPROGRESS;
@@ -218,6 +240,17 @@ static int check_group(const struct coord_group *g, struct be_why *why)
 		return why_fail(why, -EBUSY, "the group %s must not have members or be a queue",
 				g->be.name);
 	return 0;
+}
+
+/* A repeated command leaves the result of the first one in place. */
+static bool repeats_last_run(const struct request *q, const struct coord_group *g)
+{
+	const struct redrive_run *last = g && g->redrive ? &g->redrive->run : NULL;
+
+	return last && last->state == REDRIVE_FINISHED && !last->outdated_cnt &&
+	       !memcmp(last->topic_id, q->topic->id, 16) &&
+	       !strcmp(last->options.group, q->run.options.group) &&
+	       !strcmp(last->options.to, q->run.options.to);
 }
 
 /* Returns -EAGAIN while the request continues. */
@@ -235,8 +268,11 @@ static int advance(struct request *q, struct be_why *why)
 		err = part_cursor_is_waiting(&q->source) ? -EAGAIN : check_letters(q, g, why);
 	if (err)
 		return err;
-	if (!q->has_sendable)
+	if (!q->has_sendable && (q->first_err || q->is_single || repeats_last_run(q, g)))
 		return why_fail(why, q->first_err, "%s", q->run.error);
+	err = redrive_audience_check(q->c, &q->audience, why);
+	if (err)
+		return err;
 	if (!g)
 		return create_group(q, why);
 	return coord_check_growth(q->c, g, q->run.range_cnt * sizeof(struct group_offset), why)
@@ -252,7 +288,16 @@ static void request_free(struct request *q)
 	redrive_run_fini(&q->run);
 	marks_fini(&q->marks);
 	buf_fini(&q->headers);
+	buf_fini(&q->audience.targets);
 	free(q);
+}
+
+struct redrive_audience *redrive_find_audience(struct coordinator *c, uint64_t id)
+{
+	LIST_FOREACH(pos, &c->redrive_requests)
+		if (LIST_ENTRY(pos, struct request, link)->audience.id == id)
+			return &LIST_ENTRY(pos, struct request, link)->audience;
+	return NULL;
 }
 
 void redrives_step(struct coordinator *c)
@@ -288,10 +333,10 @@ static void on_source_due(struct part_cursor *cursor)
 	host_wake(CONTAINER_OF(cursor, struct request, source)->c->host);
 }
 
-/* `only` is NULL for all dead letters. */
 static int start(struct coordinator *c, struct be_topic *t, const struct be_caller *caller,
-		 const struct redrive_range *only, struct completion *token, struct be_why *why)
+		 const struct start_line *cmd, struct completion *token, struct be_why *why)
 {
+	const struct redrive_range *only = cmd->is_single ? &cmd->only : NULL;
 	struct request *q;
 	int err;
 
@@ -300,9 +345,14 @@ static int start(struct coordinator *c, struct be_topic *t, const struct be_call
 	q = malloc(sizeof(*q));
 	if (!q)
 		return -ENOMEM;
-	*q = (struct request){
-		.c = c, .topic = t, .token = token, .uid = caller->uid, .is_single = only
-	};
+	*q = (struct request){ .c = c,
+			       .topic = t,
+			       .token = token,
+			       .uid = caller->uid,
+			       .is_single = only,
+			       .allows_all_groups = cmd->allows_all_groups,
+			       .run.options = cmd->options };
+	redrive_sole_group(c, t, q->sole_group);
 	memcpy(q->run.topic_id, t->id, 16);
 	topic_ref(t);
 	part_cursor_init(&q->source, CURSOR_TO_COMMITTED, on_source_due);
@@ -352,13 +402,84 @@ static struct word take_word(struct word *line)
 	return word_take_item(line, ' ');
 }
 
+/* A group's name can have spaces, which the command spells as %20. */
+static bool parse_group(struct word w, char ret[GROUP_NAME_MAX + 1])
+{
+	size_t len = 0;
+
+	while (w.len && *w.text && len < GROUP_NAME_MAX) {
+		if (word_take_prefix(&w, "%20")) {
+			ret[len++] = ' ';
+		} else if (word_take_prefix(&w, "%25")) {
+			ret[len++] = '%';
+		} else {
+			ret[len++] = *w.text++;
+			w.len--;
+		}
+	}
+	ret[len] = '\0';
+	return !w.len && !group_name_check(ret);
+}
+
+static bool parse_word(struct word w, struct start_line *cmd)
+{
+	struct redrive_options *o = &cmd->options;
+
+	if (word_is(w, "all-groups"))
+		return cmd->allows_all_groups = true;
+	if (word_is(w, "outdated"))
+		return o->sends_outdated = true;
+	if (!*o->group && word_take_prefix(&w, "group="))
+		return parse_group(w, o->group);
+	if (*o->to || !word_take_prefix(&w, "to=") || topic_name_check_len(w.text, w.len))
+		return false;
+	snprintf(o->to, sizeof(o->to), "%.*s", (int)w.len, w.text);
+	return true;
+}
+
+static int parse_start(struct word line, const struct be_topic *t, struct start_line *ret,
+		       struct be_why *why)
+{
+	struct word w = take_word(&line);
+	uint64_t partition, offset;
+
+	ret->is_single = !word_parse_uint(w, UINT32_MAX, &partition);
+	if (ret->is_single) {
+		if (word_parse_uint(take_word(&line), INT64_MAX - 1, &offset))
+			return why_fail(why, -EINVAL, USAGE);
+		if (partition >= t->part_cnt)
+			return why_fail(why, -ENOENT, "%s has no partition %llu", t->name,
+					(unsigned long long)partition);
+		ret->only = (struct redrive_range){ (uint32_t)partition, (int64_t)offset,
+						    (int64_t)offset + 1 };
+		w = take_word(&line);
+	}
+	for (; w.len; w = take_word(&line))
+		if (!parse_word(w, ret))
+			return why_fail(why, -EINVAL, USAGE);
+	return 0;
+}
+
+static int check_options(struct coordinator *c, const struct be_topic *t,
+			 const struct redrive_options *o, struct be_why *why)
+{
+	if ((*o->group || *o->to) &&
+	    metadata_version(host_metadata(c->host)) < SINCE_REDRIVE_OPTIONS)
+		return why_fail(why, -EOPNOTSUPP, "group= and to= require a finalized upgrade");
+	if (!strcmp(o->to, t->name))
+		return why_fail(why, -EINVAL, "to= must name another topic than the dead letters'");
+	if (*o->to && !host_topic_find(c->host, o->to))
+		return why_fail(why, -ENOENT, "topic \"%s\" does not exist", o->to);
+	return 0;
+}
+
 int be_redrive_write(struct host *host, struct be_topic *t, const struct be_caller *caller,
 		     struct word text, struct completion *token, struct be_why *why)
 {
 	struct word line = word_trim(word_skip_bom(text), WORD_SPACES);
 	const struct word verb = take_word(&line);
 	struct coordinator *c = host->groups;
-	uint64_t partition, offset;
+	struct start_line cmd = {};
 	int err = coord_check_caller(c, caller, t, ACL_READ, why) ?: redrive_refuse_away(c, t, why);
 
 	if (err || !verb.len)
@@ -367,16 +488,6 @@ int be_redrive_write(struct host *host, struct be_topic *t, const struct be_call
 		return cancel(c, t, caller, token, why);
 	if (!word_is(verb, "start"))
 		return why_fail(why, -EINVAL, USAGE);
-	if (!line.len)
-		return start(c, t, caller, NULL, token, why);
-	if (word_parse_uint(take_word(&line), UINT32_MAX, &partition) ||
-	    word_parse_uint(take_word(&line), INT64_MAX - 1, &offset) || line.len)
-		return why_fail(why, -EINVAL, USAGE);
-	if (partition >= t->part_cnt)
-		return why_fail(why, -ENOENT, "%s has no partition %llu", t->name,
-				(unsigned long long)partition);
-	return start(c, t, caller,
-		     &(struct redrive_range){ (uint32_t)partition, (int64_t)offset,
-					      (int64_t)offset + 1 },
-		     token, why);
+	return parse_start(line, t, &cmd, why) ?: check_options(c, t, &cmd.options, why)
+						?: start(c, t, caller, &cmd, token, why);
 }

@@ -7,6 +7,7 @@
  *
  *   redrive_command.c   A *request* reads all unmarked dead letters, checks the caller's permission
  *                       for each target, and then stores a run. Until then it has no effect.
+ *   redrive_audience.c  Finds out whether other groups would receive the records of a request.
  *   redrive_job.c       A *job* works through the run, one step at a time. It plans each step with
  *                       the permissions and settings of that moment.
  *   redrive_step.c      A step goes through the commit engine. Its record is the decision.
@@ -23,6 +24,7 @@
 #include "daemon/coordinators/core/redrive_marks.h"
 #include "daemon/coordinators/core/redrive_record.h"
 #include "daemon/coordinators/groups/coordinator_impl.h"
+#include "lib/record/letter.h"
 
 #define REDRIVE_SUFFIX ".redrive"
 /* The budget (commit.h) of one request or job in one round. */
@@ -51,9 +53,11 @@ struct redrive_job {
 	struct be_topic *topic;	  /* a reference */
 	uint32_t uid;		  /* whose share it takes */
 	struct completion *token; /* of a write that waits for the end of the run, or NULL */
-	struct part_cursor source, probe; /* they read the dead letters, and the ends of targets */
-	int64_t due_ms;			  /* monotonic; the end of a pause */
-	struct be_why wait;		  /* why it cannot continue at the moment, or "" */
+	struct part_cursor source, probe;    /* they read the dead letters, and the targets */
+	int64_t due_ms;			     /* monotonic; the end of a pause */
+	char sole_group[GROUP_NAME_MAX + 1]; /* see redrive_sole_group() */
+	struct buf key;			     /* the one that is being looked up */
+	struct be_why wait;		     /* why it cannot continue at the moment, or "" */
 
 	/* The next step starts at or after this offset of this range of the run. */
 	uint32_t range_idx;
@@ -63,8 +67,9 @@ struct redrive_job {
 	struct redrive_step step;
 	struct marks
 		marks; /* of the step's partition; while planning, as the step would leave them */
-	uint64_t step_len;   /* the size of the planned records */
-	uint32_t probed_cnt; /* the lanes that have their `from` */
+	uint64_t step_len;     /* the size of the planned records */
+	uint32_t outdated_cnt; /* of the planned entries */
+	uint32_t probed_cnt;   /* the lanes that have their `from` */
 
 	/* Of a decided step. */
 	int64_t began_ms; /* monotonic; INT64_MIN if the step was loaded */
@@ -75,18 +80,53 @@ struct redrive_job {
 };
 
 /* redrive_target.c */
+struct redrive_target {
+	struct letter_origin origin;
+	struct be_partition *part;
+	uint64_t len;	/* of the copy */
+	bool is_origin; /* the topic is the one that the dead letter names */
+};
 /*
- * Finds the partition to which `who` would send a record, and the size of what it would get. Fails
- * with -ENOMSG if the record is not a dead letter, and with -EACCES or -ENOMEM. Any other error
- * means that this dead letter cannot be sent as things are. `headers` is scratch space.
+ * Finds the partition to which the run would send a record. Fails with -ENOMSG if the record is not
+ * a dead letter, with -ESRCH if the run does not select it, and with -EACCES or -ENOMEM. Any other
+ * error means that this dead letter cannot be sent as things are. `headers` is scratch space.
  */
-MUST_CHECK int redrive_find_target(struct coordinator *c, const struct identity *who,
-				   const struct record *rec, struct buf *headers,
-				   struct be_partition **ret, uint64_t *ret_len,
+MUST_CHECK int redrive_find_target(struct coordinator *c, const struct redrive_run *run,
+				   const char *sole_group, const struct record *rec,
+				   struct buf *headers, struct redrive_target *ret,
 				   struct be_why *why);
+/* Makes the record that a dead letter is sent as. It borrows and fails like letter_unwrap(). */
+MUST_CHECK int redrive_copy(const char *sole_group, const struct record *letter,
+			    struct buf *headers, struct record *ret);
+/* The only group that has t as its dead-letter topic, or "". Dead letters without the header
+ * dlq.group, which releases up to 0.5.0 did not write, belong to that group. */
+void redrive_sole_group(const struct coordinator *c, const struct be_topic *t,
+			char ret[GROUP_NAME_MAX + 1]);
 /* Sets the run's error, unless it has one. */
 void redrive_note_error(struct redrive_run *run, uint32_t partition, int64_t offset,
 			const char *reason);
+
+/* redrive_audience.c */
+/* The targets of a request, and the search for their other groups. Zero-initialize it. */
+struct redrive_audience {
+	struct buf targets;
+	uint32_t shard;		   /* the earlier ones have no such group */
+	uint64_t id;		   /* of the question about that shard; 0: none */
+	int64_t asked_ms, sent_ms; /* monotonic; when it was first and last sent */
+	int err;
+	struct be_why why;
+};
+/* A dead letter of this group, which is "" if unknown, goes to t. Fails with -ENOMEM. */
+MUST_CHECK int redrive_audience_add(struct redrive_audience *a, const struct be_topic *t,
+				    const char *group);
+/* Fails with -EUSERS if another group consumes a target, with -EHOSTUNREACH if that is not known,
+ * and with -EAGAIN if it has arranged for another round. */
+MUST_CHECK int redrive_audience_check(struct coordinator *c, struct redrive_audience *a,
+				      struct be_why *why);
+
+/* redrive_command.c */
+/* The audience of the request that has asked this question, or NULL. */
+struct redrive_audience *redrive_find_audience(struct coordinator *c, uint64_t id);
 
 /* redrive_state.c */
 /* The name is truncated if it is too long for a group; see be_redrive_check(). */

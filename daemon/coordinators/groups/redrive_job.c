@@ -78,37 +78,106 @@ static int extend(struct redrive_job *j, int64_t to)
 	return err;
 }
 
-/* Adds the record at the end of the step. Returns -EOVERFLOW if it belongs to the next step. */
+/* A cursor that waits needs its partition, so the probe has a reference. p may be NULL. */
+static void move_probe(struct redrive_job *j, struct be_partition *p)
+{
+	struct be_partition *old = j->probe.part;
+
+	part_cursor_cancel(&j->probe);
+	part_cursor_seek(&j->probe, p, 0, INT64_MAX);
+	if (p)
+		topic_ref(p->topic);
+	if (old)
+		host_topic_unref(host_of(j), old->topic);
+}
+
+/* Whether the copy would become the latest value of its key. */
+static bool replaces_value(const struct redrive_job *j, const struct record *rec,
+			   const struct redrive_target *to)
+{
+	const struct be_topic *t = to->part->topic;
+
+	return to->is_origin && rec->key_len != RECORD_NULL &&
+	       (t->has_key_index || t->wants_keys) && !run_of(j)->options.sends_outdated;
+}
+
+/* Fails with -EEXIST unless the original is known to be the newest record of its key. The lookup
+ * invalidates the records that were read before. */
+static int check_key(struct redrive_job *j, const struct record *rec,
+		     const struct redrive_target *to, struct be_why *why)
+{
+	const struct letter_origin *o = &to->origin;
+	struct part_reading got;
+
+	if (!to->part->topic->has_key_index)
+		return -EEXIST;
+	if (part_cursor_is_waiting(&j->probe))
+		return -EAGAIN;
+	buf_reset(&j->key);
+	buf_put(&j->key, rec->key, rec->key_len);
+	if (buf_err(&j->key))
+		return -ENOMEM;
+	move_probe(j, to->part);
+	part_cursor_key_last(&j->probe, to->part, (const uint8_t *)word_of_buf(&j->key).text,
+			     (uint32_t)j->key.len, &got);
+	if (got.err)
+		return why_fail(why, got.err, "cannot look up a key in %.128s: %.240s",
+				to->part->topic->name, got.why.text);
+	/* The timestamp tells the record from one of a later topic with the same name. */
+	return got.cnt && got.recs->offset == o->offset && to->part->number == o->partition &&
+			       (o->timestamp_ms < 0 || got.recs->timestamp_ms == o->timestamp_ms)
+		       ? 0
+		       : -EEXIST;
+}
+
+static int plan_copy(struct redrive_job *j, int64_t offset, const struct redrive_target *to)
+{
+	struct redrive_step *step = &j->step;
+	const uint8_t lane = find_lane(step, to->part);
+	int err;
+
+	if (lane == REDRIVE_NO_LANE || (j->step_len && j->step_len + to->len > STEP_BYTES))
+		return -EOVERFLOW;
+	err = extend(j, offset + 1);
+	if (err)
+		return err;
+	step->lane_cnt = MAX(step->lane_cnt, lane + 1U);
+	step->entries[step->entry_cnt++] = (struct redrive_entry){ offset, lane };
+	j->step_len += to->len;
+	return 0;
+}
+
+/* Adds the record at the end of the step. Returns -EOVERFLOW if it belongs to the next step, and
+ * -ERESTART if the rest of its batch must be read again. */
 static int plan_record(struct redrive_job *j, const struct record *rec, struct be_why *why)
 {
-	struct redrive_entry e = { rec->offset, REDRIVE_NO_LANE };
+	const int64_t offset = rec->offset;
 	struct redrive_step *step = &j->step;
-	struct be_partition *to;
-	uint64_t len;
+	struct redrive_target to;
+	bool is_keyed;
 	int err;
 
 	if (step->entry_cnt == REDRIVE_ENTRIES_MAX)
 		return -EOVERFLOW;
-	err = redrive_find_target(j->g->c, &run_of(j)->who, rec, &j->headers, &to, &len, why);
+	err = redrive_find_target(j->g->c, run_of(j), j->sole_group, rec, &j->headers, &to, why);
 	if (err == -ENOMSG)
-		return extend(j, rec->offset + 1);
+		return extend(j, offset + 1);
 	if (err == -ENOMEM || err == -EACCES)
 		return err;
-	if (err) {
-		redrive_note_error(run_of(j), step->range.partition, rec->offset, why->text);
-		step->range.to = rec->offset + 1;
-	} else {
-		e.lane = find_lane(step, to);
-		if (e.lane == REDRIVE_NO_LANE || (j->step_len && j->step_len + len > STEP_BYTES))
-			return -EOVERFLOW;
-		err = extend(j, rec->offset + 1);
-		if (err)
+	is_keyed = !err && replaces_value(j, rec, &to);
+	if (is_keyed) {
+		err = check_key(j, rec, &to, why);
+		if (err && err != -EEXIST)
 			return err;
-		step->lane_cnt = MAX(step->lane_cnt, e.lane + 1U);
-		j->step_len += len;
+		j->outdated_cnt += err != 0;
+	} else if (err && err != -ESRCH) {
+		redrive_note_error(run_of(j), step->range.partition, offset, why->text);
 	}
-	step->entries[step->entry_cnt++] = e;
-	return 0;
+	if (!err)
+		return plan_copy(j, offset, &to) ?: is_keyed ? -ERESTART : 0;
+	step->range.to = offset + 1;
+	step->entries[step->entry_cnt++] = (struct redrive_entry){ offset, REDRIVE_NO_LANE };
+	return is_keyed ? -ERESTART : 0;
 }
 
 /* Adds the next batch or gap. Returns -ENODATA at the end of the range. */
@@ -136,7 +205,7 @@ static int plan_batch(struct redrive_job *j, int64_t end, int64_t *budget, struc
 		else
 			err = plan_record(j, &got.recs[i], why);
 	}
-	return err;
+	return err == -ERESTART ? 0 : err;
 }
 
 static void begin_next_range(struct redrive_job *j)
@@ -155,6 +224,8 @@ static int begin_step(struct redrive_job *j, const struct redrive_range *whole)
 	j->step.range = (struct redrive_range){ whole->partition, from, from };
 	part_cursor_seek(&j->source, p, from, whole->to);
 	part_cursor_refresh(&j->source);
+	if (j->probe.part)
+		part_cursor_refresh(&j->probe);
 	return err ?: from >= whole->to ? -ENODATA : check_marks(j, MARKS_PLANNED_MAX);
 }
 
@@ -182,19 +253,6 @@ static int plan(struct redrive_job *j, int64_t *budget, struct be_why *why)
 	redrive_step_drop(j);
 	begin_next_range(j);
 	return 0;
-}
-
-/* A cursor that waits needs its partition, so the probe has a reference. p may be NULL. */
-static void move_probe(struct redrive_job *j, struct be_partition *p)
-{
-	struct be_partition *old = j->probe.part;
-
-	part_cursor_cancel(&j->probe);
-	part_cursor_seek(&j->probe, p, 0, INT64_MAX);
-	if (p)
-		topic_ref(p->topic);
-	if (old)
-		host_topic_unref(host_of(j), old->topic);
 }
 
 /* Gets the offsets from which the targets must be searched, if they accept records. */
@@ -246,6 +304,7 @@ static int close_step(struct redrive_job *j, struct be_why *why)
 {
 	const struct redrive_range range = j->step.range;
 	const bool was_loaded = j->phase == PHASE_DECIDED && j->began_ms == INT64_MIN;
+	const uint32_t outdated_cnt = j->outdated_cnt;
 	int lane_err, err = redrive_step_close(j, &lane_err);
 
 	if (err)
@@ -255,6 +314,7 @@ static int close_step(struct redrive_job *j, struct be_why *why)
 	*j->wait.text = '\0';
 	if (!was_loaded)
 		j->next = range.to;
+	run_of(j)->outdated_cnt += outdated_cnt;
 	return 0;
 }
 
@@ -316,6 +376,7 @@ static void end_run(struct redrive_job *j, const char *reason)
 	struct coord_redrive *r = g->redrive;
 	struct completion *token = j->token;
 	struct redrive_run end = r->run;
+	const bool is_complete = r->sent_cnt + end.outdated_cnt >= end.total;
 	struct be_why why = {};
 	int err;
 
@@ -323,7 +384,7 @@ static void end_run(struct redrive_job *j, const char *reason)
 	end.who = (struct identity){ .uid = end.who.uid, .gid = end.who.gid };
 	end.ranges = NULL;
 	end.range_cnt = 0;
-	if (*reason || end.state == REDRIVE_CANCELING || r->sent_cnt >= end.total)
+	if (*reason || end.state == REDRIVE_CANCELING || is_complete)
 		snprintf(end.error, sizeof(end.error), "%s", reason);
 	else if (!*end.error)
 		snprintf(end.error, sizeof(end.error),
@@ -331,7 +392,7 @@ static void end_run(struct redrive_job *j, const char *reason)
 	if (*end.error)
 		end.state = REDRIVE_FAILED;
 	else
-		end.state = r->sent_cnt < end.total ? REDRIVE_CANCELED : REDRIVE_FINISHED;
+		end.state = is_complete ? REDRIVE_FINISHED : REDRIVE_CANCELED;
 	if (redrive_write(g, &end, &j->step, false, NULL)) {
 		pause_for(j, BACKOFF_SHORT_MS);
 		return;
@@ -341,7 +402,11 @@ static void end_run(struct redrive_job *j, const char *reason)
 	report_end(j);
 	redrive_job_free(j);
 	r->job = NULL;
-	if (end.state == REDRIVE_FINISHED)
+	if (end.outdated_cnt)
+		err = why_fail(&why, -EEXIST,
+			       "the record may no longer be the latest value of its key: add "
+			       "outdated to send it anyway");
+	else if (end.state == REDRIVE_FINISHED)
 		err = token ? coord_keep(g->c, g, token) : 0;
 	else
 		err = why_fail(&why, -ECANCELED, "%s", *end.error ? end.error : "it was canceled");
@@ -439,9 +504,10 @@ struct redrive_job *redrive_job_new(struct coord_group *g, struct be_topic *t, u
 	j->topic = t;
 	j->uid = uid;
 	topic_ref(t);
+	redrive_sole_group(g->c, t, j->sole_group);
 	part_cursor_init(&j->source, CURSOR_TO_COMMITTED, on_source_due);
 	part_cursor_seek(&j->source, t->parts[0], 0, 0);
-	part_cursor_init(&j->probe, 0, on_probe_due);
+	part_cursor_init(&j->probe, CURSOR_TO_COMMITTED, on_probe_due);
 	list_put(&g->c->redrive_jobs, &j->link);
 	tally_add(&g->c->redrive_owners, uid, 1);
 	host_wake(g->c->host);
@@ -460,6 +526,7 @@ void redrive_job_free(struct redrive_job *j)
 	host_topic_unref(host_of(j), j->topic);
 	marks_fini(&j->marks);
 	buf_fini(&j->headers);
+	buf_fini(&j->key);
 	buf_fini(&j->recs);
 	free(j);
 }

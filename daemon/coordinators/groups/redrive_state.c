@@ -75,6 +75,17 @@ static struct record make_record(const struct coord_group *g, enum group_key_typ
 				.offset = -1 };
 }
 
+/* Before the upgrade is finalized, a run has no group or topic. If it loses the rest in a failover,
+ * it only leaves more dead letters pending. */
+static void encode_run(const struct coord_group *g, struct redrive_run run, struct buf *out)
+{
+	if (metadata_version(host_metadata(g->c->host)) < SINCE_REDRIVE_OPTIONS) {
+		run.options.sends_outdated = false;
+		run.outdated_cnt = 0;
+	}
+	redrive_run_encode(&run, out);
+}
+
 int redrive_write(struct coord_group *g, const struct redrive_run *run,
 		  const struct redrive_step *step, bool is_decided,
 		  const struct group_offset *commit)
@@ -86,7 +97,7 @@ int redrive_write(struct coord_group *g, const struct redrive_run *run,
 
 	redrive_step_encode(step, is_decided, &values[0]);
 	if (run)
-		redrive_run_encode(run, &values[1]);
+		encode_run(g, *run, &values[1]);
 	recs[0] = make_record(g, GROUP_KEY_REDRIVE_STEP, &values[0], keys[0]);
 	recs[1] = make_record(g, GROUP_KEY_REDRIVE_RUN, &values[1], keys[1]);
 	err = buf_err(&values[0]) ?: buf_err(&values[1]);
@@ -172,6 +183,8 @@ int redrive_load(struct coord_group *g)
 	t = host_stored_topic(g->c->host, r->run.topic_id);
 	if (err || !t || !redrive_is_active(&r->run))
 		return err;
+	/* The job starts over, and counts them again. */
+	r->run.outdated_cnt = 0;
 	r->job = redrive_job_new(g, t, r->run.who.uid);
 	if (!r->job)
 		return -ENOMEM;
@@ -188,6 +201,15 @@ bool redrive_is_running(const struct coord_group *g)
 
 /* ---- The status ---- */
 
+static void put_text(const char *field, const char *text, struct buf *out)
+{
+	buf_printf(out, ",\"%s\":", field);
+	if (*text)
+		json_put_string(out, text, strlen(text));
+	else
+		buf_put_str(out, "null");
+}
+
 static void put_run(const struct coord_redrive *r, struct buf *out)
 {
 	static const char *const states[] = {
@@ -201,12 +223,12 @@ static void put_run(const struct coord_redrive *r, struct buf *out)
 	buf_printf(out, "\"state\":\"%s\",\"id\":%llu,\"uid\":%u,\"started\":%lld,",
 		   is_waiting && r->run.state == REDRIVE_RUNNING ? "waiting" : states[r->run.state],
 		   (unsigned long long)r->run.id, r->run.who.uid, (long long)r->run.started_ms);
-	buf_printf(out, "\"total\":%llu,\"sent\":%llu,\"error\":", (unsigned long long)r->run.total,
+	buf_printf(out, "\"total\":%llu,\"sent\":%llu", (unsigned long long)r->run.total,
 		   (unsigned long long)r->sent_cnt);
-	if (*error)
-		json_put_string(out, error, strlen(error));
-	else
-		buf_put_str(out, "null");
+	put_text("error", error, out);
+	buf_printf(out, ",\"outdated\":%llu", (unsigned long long)r->run.outdated_cnt);
+	put_text("group", r->run.options.group, out);
+	put_text("to", r->run.options.to, out);
 }
 
 static void put_marks(uint32_t partition, const struct marks *m, struct buf *out)

@@ -36,9 +36,8 @@ static const uint8_t *get_bytes(struct cursor *in, uint32_t *ret_len)
 
 static int copy_record(struct redrive_job *j, uint8_t lane, const struct record *letter)
 {
-	struct letter_origin origin;
 	struct record rec;
-	int err = letter_unwrap(letter, &j->headers, &origin, &rec);
+	int err = redrive_copy(j->sole_group, letter, &j->headers, &rec);
 
 	if (!err && buf_reserve(&j->copies, 13 + record_stored_len(&rec))) {
 		buf_reset(&j->copies);
@@ -289,7 +288,7 @@ void redrive_step_drop(struct redrive_job *j)
 				host_topic_unref(j->g->c->host, j->sends[i].target.part->topic);
 	}
 	j->phase = PHASE_NONE;
-	j->step.lane_cnt = j->step.entry_cnt = j->copied_cnt = j->probed_cnt = 0;
+	j->step.lane_cnt = j->step.entry_cnt = j->copied_cnt = j->probed_cnt = j->outdated_cnt = 0;
 	j->step_len = 0;
 	buf_fini(&j->copies);
 }

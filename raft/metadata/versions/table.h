@@ -40,6 +40,9 @@
 	X(EMPTY_REJOIN, 13) /* "A removed broker cannot bring back erased records" */ \
 	X(SYNC_QUORUM, 13) /* "A record is committed when a quorum has synced it" */ \
 	X(STAMPED_COPIES, 13) /* "A delayed response cannot bring back erased records" */ \
+	X(REDRIVE_OPTIONS, 13) /* "A redrive can select a group or another topic" */ \
+	X(LETTER_ERASURE, 13) /* "An erasure reaches dead letters" */ \
+	X(LETTER_OFFSETS, 13) /* A queue stores the offsets of its last dead letters */ \
 	X(KEY_CLAIMS, 13) /* An append by key can have no records (replication/part_claim.h) */
 
 /* enum wire_kind */
@@ -90,7 +93,9 @@
 	X(FORWARDED_ASK_HEALTH, 10) \
 	X(FORWARDED_HEALTH, 10) \
 	X(FORWARDED_UNFINISHED, 12) \
-	X(FORWARDED_HORIZON, 12)
+	X(FORWARDED_HORIZON, 12) \
+	X(FORWARDED_ASK_CONSUMERS, 13) \
+	X(FORWARDED_CONSUMERS, 13)
 
 /* enum remote_kind */
 #define REMOTE_VERSIONS(X) \

@@ -45,7 +45,8 @@ with Broker() as broker:
     letter, = records("g.dlq/all.json")
     assert_eq(("k2", "v2"), (letter["key"], letter["value"]))
     assert_eq({"dlq.deliveries": "3", "dlq.offset": "2", "dlq.partition": "0", "dlq.topic": "t",
-               "h": "2"}, {k: v for k, v in headers(letter).items() if k != "dlq.reason"})
+               "dlq.group": "g", "h": "2"},
+              {k: v for k, v in headers(letter).items() if k != "dlq.reason"})
     assert_eq(str(records("t/0.json")[2]["timestamp"]), letter["headers"]["dlq.timestamp"])
     assert_eq(6, committed("g", "t"))
 

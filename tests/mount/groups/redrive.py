@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# A redrive sends each dead letter back once and unchanged, with the caller's permissions and quota,
+# A redrive sends each dead letter back once and marked, with the caller's permissions and quota,
 # and leaves those that it cannot send.
 from quotas import *
 from web import Web, refused
@@ -25,7 +25,12 @@ def add_letters(name, *letters):
 
 
 def without_place(record):
-    return {name: value for name, value in record.items() if name not in ("offset", "timestamp")}
+    """Also removes the headers of a redrive."""
+    headers = record["headers"]
+    if isinstance(headers, dict):
+        headers = [{"name": name, "value": value} for name, value in headers.items()]
+    own = [header for header in headers if not header["name"].startswith("redrive.")]
+    return record | {"offset": None, "timestamp": None, "headers": own}
 
 
 def check_records():
@@ -94,7 +99,7 @@ def check_targets():
     put("g/reject", "gone 0 1\n")
     os.rmdir(topic("gone"))
     write_to(MNT + "/cluster/control", b"create gone num.partitions=7 key.index=true\n")
-    command("g.dlq", "start 0 4")
+    command("g.dlq", "start 0 4 outdated")
     assert_eq((b"v\n", b""), (read("gone/keys/anna/value"), read("gone/0")))
 
     # The marks stay small enough for any client to commit.
@@ -107,6 +112,62 @@ def check_targets():
     command("gaps", "start")
     assert_eq(("finished", 3000 - sent, 3000 - sent), outcome("gaps"))
     assert_eq((b"x\n" * 1500, b"b\n" + b"y\n" * 1500), (read("absent/0"), read("plain/0")))
+
+
+def check_groups():
+    make_topic("shop")
+    make_topic("retry")
+    append("shop/0.json", b'{"value":"a","timestamp":1700000000000}\n{"value":"b"}\n')
+    for offset, name in enumerate(("mail", "my bills")):
+        make_group(name, "dlq=shared")
+        put(name + "/reject", f"shop 0 {offset}\n")
+    for text in "start", "start 0 0", "start group=mail", "start group=mail to=shop":
+        assert_errno("EUSERS", command, "shared", text)
+    assert_errors_line("EUSERS .*group my bills also consumes shop.*all-groups.*to=TOPIC")
+    for errno_name, text in (("ENOENT", "start to=nowhere"), ("EINVAL", "start to=shared"),
+                             ("EINVAL", "start 0 1 group=mail"), ("EINVAL", "start group=")):
+        assert_errno(errno_name, command, "shared", text)
+    command("shared", "start group=nobody")
+    assert_eq(("finished", 0, 0), outcome("shared"))
+    command("shared", "start group=my%20bills to=retry")
+    assert_eq((("finished", 1, 1), b"b\n"), (outcome("shared"), read("retry/0")))
+    for rounds in 1, 2:
+        command("shared", "start all-groups")
+        assert_eq(("finished", 1, 1), outcome("shared"))
+        assert_eq({"redrive.group": "mail", "redrive.timestamp": "1700000000000",
+                   "redrive.count": str(rounds)}, records("shop/0.json")[-1]["headers"])
+        put("mail/reject", f"shop 0 {rounds + 1}\n")
+    broker.restart()
+    assert_eq(b"a\nb\na\na\n", read("shop/0"))
+
+
+def check_keys():
+    write_to(MNT + "/cluster/control", b"create people key.index=true\n")
+    make_topic("latest", 1, "cleanup.policy=compact")
+    make_group("crm")
+
+    def fail(name, key, value):
+        append(name + "/0.json", json.dumps({"key": key, "value": value}).encode() + b"\n")
+        put("crm/reject", f"{name} 0 {records(name + '/0.json')[-1]['offset']}\n")
+
+    for key in "same", "changed", "deleted", "erased":
+        fail("people", key, "secret" if key == "erased" else key)
+    fail("latest", "erased", "foreign")
+    fail("people", "erased", "secret too")
+    append("people/keys/changed/all", b"newer\n")
+    os.unlink(topic("people/keys/deleted/value"))
+    write_to(MNT + "/cluster/control", b"erase people erased\n")
+    assert_eq(b"same\nchanged\ndeleted\nforeign\n\n", read("crm.dlq/all"))
+    assert_errno("EEXIST", command, "crm.dlq", "start 0 1")
+    command("crm.dlq", "start")
+    assert_eq(("finished", 1, 4), outcome("crm.dlq"))
+    broker.restart()
+    assert_eq((3, b"newer\n"), (status("crm.dlq")["outdated"], read("people/keys/changed/value")))
+    command("crm.dlq", "start outdated")
+    assert_eq(("finished", 3, 3), outcome("crm.dlq"))
+    assert_eq(["changed", "deleted", "same"], sorted(os.listdir(topic("people/keys"))))
+    wait_until(lambda: b"erasing" not in read("people/status") + read("crm.dlq/status"), 30)
+    run("grep", "-rq", "secret", DATA, status=1)
 
 
 def check_permissions():
@@ -170,7 +231,12 @@ def check_http(web):
     assert_eq("none", web.get(path).json["state"])
     refused(400, web.post(path, {"offset": 1}), "partition and offset")
     refused(404, web.post("topics/missing/redrive", {}))
-    answer = web.post(path, {"partition": 0, "offset": 1}).json
+    refused(400, web.post(path, {"outdated": "yes"}), "true or false")
+    refused(400, web.post(path, {"to": "web all-groups"}))
+    refused(409, web.post("topics/shared/redrive", {}), "also consumes")
+    answer = web.post("topics/shared/redrive", {"group": "my bills", "to": "retry"}).json
+    assert_eq(("finished", "my bills", "retry"), (answer["state"], answer["group"], answer["to"]))
+    answer = web.post(path, {"partition": 0, "offset": 1, "all_groups": True}).json
     assert_eq(("finished", [[1, 1]]), (answer["state"], answer["partitions"][0]["done"]))
 
     configure("web", "min.insync.replicas=2")
@@ -189,6 +255,8 @@ with Broker() as broker, Web() as gateway:
     check_records()
     check_stored_offsets()
     check_targets()
+    check_groups()
+    check_keys()
     check_permissions()
     check_share()
     check_http(gateway)

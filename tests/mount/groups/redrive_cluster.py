@@ -52,3 +52,33 @@ with Cluster() as cluster, Mount("client", [node.port for node in cluster]) as c
         start(node, BOB)
     cluster.converge("jobs")
     assert_eq(list(range(CNT)), sorted(map(int, other.read("topics/jobs/all").split())))
+
+    # Other coordinators have the groups, and other brokers have the key and its dead letter.
+    def succeeds(node, path, line):
+        with contextlib.suppress(OSError):
+            node.append(path, line)
+            return True
+        return False
+
+    wait_until(lambda: succeeds(other, "cluster/control", b"spread\n"), 30)
+    for n in range(4):
+        name = f"t{n}"
+        other.append("cluster/control",
+                     f"create {name} key.index=true replication.factor=1\n".encode())
+        for suffix in "", "-other":
+            os.mkdir(other.path(f"groups/{name}{suffix}"))
+        for offset, key in enumerate(("same", "changed", "erased")):
+            other.append(f"topics/{name}/keys/{key}/all", key.encode() + b"\n")
+            line = f"{name} 0 {offset}\n".encode()
+            wait_until(lambda n=name, line=line: succeeds(other, f"groups/{n}/reject", line), 30)
+        other.append(f"topics/{name}/keys/changed/all", b"newer\n")
+        other.append(f"groups/{name}-other/commit", f"{name} 0 1\n".encode())
+        cluster.converge(name, name + ".dlq", mounts=(client,))
+        (client, *cluster)[n].append("cluster/control", f"erase {name} erased\n".encode())
+        path = f"topics/{name}.dlq/redrive"
+        assert_errno("EUSERS", other.append, path, b"start\n")
+        os.rmdir(other.path(f"groups/{name}-other"))
+        other.append(path, b"start\n")
+        wait_until(lambda path=path: b'"finished"' in other.read(path))
+        assert b'"total":2,"sent":1,"error":null,"outdated":1' in other.read(path)
+    wait_until(lambda: b"erasing" not in other.read("cluster/partitions"), 60)

@@ -86,7 +86,8 @@ with Broker(), Web() as web, Browser(web.port) as page:
     page.see("Redrove 1 record.")
     page.see("3 pending records")
     back, = [r for r in records("orders/all.json") if r["key"] == "anna" and r["offset"] > 0]
-    assert_eq(('{"n":1.10,"m":2}', {"a": "b"}), (back["value"], back["headers"]))
+    assert_eq(('{"n":1.10,"m":2}', "b", "1"),
+              (back["value"], back["headers"]["a"], back["headers"]["redrive.count"]))
     # Redrive only the newest record. "Redrive all" must not send it again.
     page.js("document.querySelector('[data-record=\"0:3\"] td:last-child button').click()")
     page.see("2 pending records")
