@@ -51,7 +51,7 @@ const struct file_ops *file_ops_choose(const struct handle *h, bool in_transacti
 		if (h->options.peeks)
 			return &peek_file_ops;
 		/* A resumed file already has its mode. */
-		if (h->mode == READ_QUEUE || h->options.take ||
+		if (h->mode == READ_QUEUE || h->options.take || h->options.records ||
 		    (h->mode == READ_NONE && h->group->is_queue))
 			return &worker_file_ops;
 		return &stream_file_ops;

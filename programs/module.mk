@@ -115,8 +115,8 @@ programs/cli_SRC := bench.c cert.c child.c file.c gateway.c outage.c pipe.c pipe
 	find_mount.c health.c init.c init_files.c reach.c terminal.c \
 	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c sandbox.c \
 	sandbox_keeper.c top.c top_stats.c work.c work_commit.c \
-	work_job.c child_errors.c
+	work_job.c work_queue.c work_run.c child_errors.c batch.c once.c
 programs/cli_USES := lib/record lib/protocol lib/io/beside.h lib/net daemon/config \
 	programs/client daemon/process/paths.h daemon/process/supervisor.h fusefs/session.h \
 	programs/bridge
-programs/cli_CHECKS := queue_late_accept pipe_filters init_input
+programs/cli_CHECKS := queue_late_accept work_once pipe_filters init_input

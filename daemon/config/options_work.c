@@ -9,31 +9,33 @@
 #define ATTEMPTS_MAX 1000U
 #define FAILURES_MAX 10000U
 
+/* clang-format off */
+#define SHARED_OPTIONS \
+	{ "help", no_argument, NULL, OPT_HELP }, \
+	{ "mount", required_argument, NULL, OPT_MOUNT }, \
+	{ "data", required_argument, NULL, OPT_MOUNT }, \
+	{ "socket", required_argument, NULL, OPT_MOUNT }, \
+	{ "once", no_argument, NULL, OPT_ONCE }, \
+	{ "format", required_argument, NULL, OPT_FORMAT }, \
+	{ "batch", required_argument, NULL, OPT_COUNT }, \
+	{ "attempts", required_argument, NULL, OPT_ATTEMPTS }, \
+	{ "dead-letters", no_argument, NULL, OPT_DEAD_LETTERS }, \
+	{ "max-failures", required_argument, NULL, OPT_MAX_FAILURES }, \
+	{ "allow-unread", no_argument, NULL, OPT_ALLOW_UNREAD }, \
+	URL_OPTIONS
+/* clang-format on */
+/* `work` has no --node, so that number is free. */
+#define OPT_JOBS OPT_NODE
+
 static const struct option work_table[] = {
-	{ "help", no_argument, NULL, OPT_HELP },
-	{ "mount", required_argument, NULL, OPT_MOUNT },
-	{ "data", required_argument, NULL, OPT_MOUNT },
-	{ "socket", required_argument, NULL, OPT_MOUNT },
-	{ "jobs", required_argument, NULL, OPT_COUNT },
-	{ "once", no_argument, NULL, OPT_ONCE },
+	SHARED_OPTIONS,
+	{ "jobs", required_argument, NULL, OPT_JOBS },
 	{ "renew", no_argument, NULL, OPT_RENEW },
-	URL_OPTIONS,
 	{ NULL, 0, NULL, 0 },
 };
 
 static const struct option pipe_table[] = {
-	{ "help", no_argument, NULL, OPT_HELP },
-	{ "mount", required_argument, NULL, OPT_MOUNT },
-	{ "data", required_argument, NULL, OPT_MOUNT },
-	{ "socket", required_argument, NULL, OPT_MOUNT },
-	{ "once", no_argument, NULL, OPT_ONCE },
-	{ "format", required_argument, NULL, OPT_FORMAT },
-	{ "batch", required_argument, NULL, OPT_COUNT },
-	{ "attempts", required_argument, NULL, OPT_ATTEMPTS },
-	{ "dead-letters", no_argument, NULL, OPT_DEAD_LETTERS },
-	{ "max-failures", required_argument, NULL, OPT_MAX_FAILURES },
-	{ "allow-unread", no_argument, NULL, OPT_ALLOW_UNREAD },
-	URL_OPTIONS,
+	SHARED_OPTIONS,
 	{ NULL, 0, NULL, 0 },
 };
 
@@ -55,42 +57,8 @@ static bool parse_count(struct parse *p, const char *name, uint32_t min, uint32_
 	return parse_fail(p, "%s takes %u to %u, not '%s'", name, min, max, optarg);
 }
 
-void parse_work(struct parse *p, int argc, char **argv)
+static bool parse_pipe_option(struct parse *p, int option, struct pipe_options *o)
 {
-	struct work_options *w = &p->ret->work;
-	int end = find_command(argc, argv), option;
-
-	*w = (struct work_options){ .job_cnt = 1, .argv = argv + end + 1 };
-	while ((option = parse_next(p, end, argv, ":", work_table)) >= OPT_HELP) {
-		if (option == OPT_MOUNT)
-			w->broker = optarg;
-		else if (option == OPT_ONCE)
-			w->is_once = true;
-		else if (option == OPT_RENEW)
-			w->renews = true;
-		else if (!parse_count(p, "--jobs", 1, JOBS_MAX, &w->job_cnt))
-			return;
-	}
-	if (option != -1 && end < argc) {
-		parse_fail_option(p, option, argv);
-	} else if (end - optind != 2 || end + 1 >= argc) {
-		parse_fail(p, "expected GROUP TOPIC -- COMMAND [ARGUMENT]...");
-	} else if (!parse_check_broker(p, w->broker, true)) {
-		return;
-	} else if (group_name_check(argv[optind]) || topic_name_check(argv[optind + 1])) {
-		parse_fail(p, "invalid group or topic name");
-	} else {
-		w->bridge = p->ret->bridge;
-		w->group = argv[optind];
-		w->topic = argv[optind + 1];
-		p->ret->command = COMMAND_WORK;
-	}
-}
-
-static bool parse_pipe_option(struct parse *p, int option)
-{
-	struct pipe_options *o = &p->ret->pipe;
-
 	switch (option) {
 	case OPT_MOUNT:
 		o->broker = optarg;
@@ -120,22 +88,60 @@ static bool parse_pipe_option(struct parse *p, int option)
 	}
 }
 
+/* The options of --batch go to `pipe`, whose `to` stays NULL. */
+void parse_work(struct parse *p, int argc, char **argv)
+{
+	struct work_options *w = &p->ret->work;
+	struct pipe_options *b = &p->ret->pipe;
+	int end = find_command(argc, argv), option;
+	bool needs_batch = false;
+
+	*w = (struct work_options){ .job_cnt = 1, .argv = argv + end + 1 };
+	*b = (struct pipe_options){ .argv = w->argv };
+	while ((option = parse_next(p, end, argv, ":", work_table)) >= OPT_HELP) {
+		w->renews |= option == OPT_RENEW;
+		needs_batch |= option == OPT_ATTEMPTS || option == OPT_DEAD_LETTERS ||
+			       option == OPT_MAX_FAILURES || option == OPT_FORMAT ||
+			       option == OPT_ALLOW_UNREAD;
+		if (option == OPT_JOBS ? !parse_count(p, "--jobs", 1, JOBS_MAX, &w->job_cnt)
+				       : !parse_pipe_option(p, option, b))
+			return;
+	}
+	if (option != -1 && end < argc) {
+		parse_fail_option(p, option, argv);
+	} else if (end - optind != 2 || end + 1 >= argc) {
+		parse_fail(p, "expected GROUP TOPIC -- COMMAND [ARGUMENT]...");
+	} else if (needs_batch && !b->batch_cnt) {
+		parse_fail(p, "--format, --attempts, --dead-letters, --max-failures and "
+			      "--allow-unread need --batch");
+	} else if (!parse_check_broker(p, b->broker, false)) {
+		return;
+	} else if (group_name_check(argv[optind]) || topic_name_check(argv[optind + 1])) {
+		parse_fail(p, "invalid group or topic name");
+	} else {
+		w->broker = b->broker;
+		w->bridge = p->ret->bridge;
+		w->is_once = b->is_once;
+		w->group = b->group = argv[optind];
+		w->topic = b->from = argv[optind + 1];
+		p->ret->command = COMMAND_WORK;
+	}
+}
+
 void parse_pipe(struct parse *p, int argc, char **argv)
 {
 	struct pipe_options *o = &p->ret->pipe;
 	int end = find_command(argc, argv), option;
 
-	*o = (struct pipe_options){
-		.batch_cnt = 100000, .attempt_cnt = 3, .failure_max = 10, .argv = argv + end + 1
-	};
+	*o = (struct pipe_options){ .batch_cnt = 100000, .argv = argv + end + 1 };
 	while ((option = parse_next(p, end, argv, ":", pipe_table)) >= OPT_HELP)
-		if (!parse_pipe_option(p, option))
+		if (!parse_pipe_option(p, option, o))
 			return;
 	if (option != -1 && end < argc) {
 		parse_fail_option(p, option, argv);
 	} else if (end - optind != 3 || end + 1 >= argc) {
 		parse_fail(p, "expected GROUP FROM TO -- COMMAND [ARGUMENT]...");
-	} else if (!parse_check_broker(p, o->broker, true)) {
+	} else if (!parse_check_broker(p, o->broker, false)) {
 		return;
 	} else if (group_name_check(argv[optind]) || topic_name_check(argv[optind + 1]) ||
 		   topic_name_check(argv[optind + 2])) {

@@ -1,5 +1,6 @@
 #include "fusefs/groups/stream_end.h"
 
+#include "daemon/core/backend/backend_queues.h"
 #include "daemon/core/backend/backend_topics.h"
 
 #include <fcntl.h>
@@ -140,6 +141,24 @@ int stream_member_ends(struct take *t, unsigned flags)
 	int r = t->h->options.until_end ? check_member(t) : -ENOMSG;
 
 	return r == -ENOMSG && flags & READ_HAS_WAITED ? 0 : r;
+}
+
+int stream_limit_worker(struct fs *fs, struct handle *h, struct be_worker *w, struct be_why *why)
+{
+	const int r = stream_note_ends(fs, h, why);
+	struct stream_ends *ends = h->ends;
+	const struct be_topic *t = ends ? host_topic_by_serial(fs->host, ends->topic) : NULL;
+
+	for (uint32_t i = 0; !r && t && i < ends->cnt; i++) {
+		struct be_partition *p = t->parts[i];
+
+		if (ends->offs[i] == END_UNKNOWN && part_state(p) == PART_ONLINE &&
+		    part_has_ends(p) && part_is_current(p))
+			ends->offs[i] = part_view(p)->end;
+	}
+	be_queue_limit(w, ends ? ends->offs : NULL, t && !topic_is_gone(t) ? ends->cnt : 0,
+		       h->options.records);
+	return r;
 }
 
 int stream_worker_ends(struct fs *fs, struct handle *h, bool is_restoring, unsigned flags,

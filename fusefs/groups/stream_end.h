@@ -27,4 +27,9 @@ void stream_rest(struct fs *fs, struct handle *h);
 /* As file_ops.woken. */
 void stream_check_rest(struct fs *fs, struct handle *h);
 
+/* Passes the ends and records= of a queue's stream to its worker. Fails like stream_note_ends(). */
+struct be_worker;
+MUST_CHECK int stream_limit_worker(struct fs *fs, struct handle *h, struct be_worker *w,
+				   struct be_why *why);
+
 #endif

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum option { UNTIL, WAIT, COMMIT, TAKE, LEASE, PEEK, OPTION_CNT };
+enum option { UNTIL, WAIT, COMMIT, TAKE, LEASE, PEEK, RECORDS, OPTION_CNT };
 
 static const struct {
 	const char *prefix, *expected;
@@ -19,6 +19,7 @@ static const struct {
 	[TAKE] = { "take=", "a number from 1 to 65536" },
 	[LEASE] = { "lease=", "a duration from 1ms to 24d, such as 30s or 10m" },
 	[PEEK] = { "peek", "peek without a value" },
+	[RECORDS] = { "records=", "a number from 1 to 4096" },
 };
 
 static enum be_commit_mode parse_commit(const char *value)
@@ -36,7 +37,7 @@ static enum be_commit_mode parse_commit(const char *value)
 
 static bool set_option(struct stream_options *o, enum option which, const char *value)
 {
-	unsigned long cnt;
+	unsigned long cnt = value[strspn(value, "0123456789")] ? 0 : strtoul(value, NULL, 10);
 
 	switch (which) {
 	case UNTIL:
@@ -49,9 +50,11 @@ static bool set_option(struct stream_options *o, enum option which, const char *
 		o->commit = parse_commit(value);
 		return o->commit;
 	case TAKE:
-		cnt = value[strspn(value, "0123456789")] ? 0 : strtoul(value, NULL, 10);
 		o->take = (uint32_t)cnt;
 		return cnt && cnt <= STREAM_TAKE_MAX;
+	case RECORDS:
+		o->records = (uint16_t)cnt;
+		return cnt && cnt <= STREAM_RECORDS_MAX;
 	case LEASE:
 		return !duration_parse(value, &o->lease_ms) && o->lease_ms &&
 		       o->lease_ms <= INT32_MAX;
@@ -74,7 +77,8 @@ static int parse_option(const char *text, unsigned *seen, struct stream_options 
 	if (which == OPTION_CNT)
 		snprintf(why, STREAM_NAME_WHY_LEN,
 			 "unknown option \"%.64s\"; a group's stream accepts until=end, "
-			 "wait=DURATION, commit=MODE, take=N, lease=DURATION and peek, but no "
+			 "wait=DURATION, commit=MODE, records=N, take=N, lease=DURATION and peek, "
+			 "but no "
 			 "position",
 			 text);
 	else if (*seen & 1U << which)
@@ -100,6 +104,8 @@ static const char *find_conflict(const struct stream_options *o, enum view_forma
 		       "token";
 	if (o->take && o->commit && o->commit != BE_COMMIT_MANUAL)
 		return "take= never commits automatically: write each result to ack";
+	if (o->records && (o->take || o->peeks))
+		return "records= cannot be combined with take= or peek";
 	if (o->lease_ms && !o->take)
 		return "lease= needs take=; a stream uses the group's lease.ms";
 	return NULL;

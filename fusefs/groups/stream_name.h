@@ -2,7 +2,8 @@
  * The name of a group's stream:
  *
  *   NAME   = TOPIC [ "@" OPTION { "," OPTION } ] [ "." FORMAT ]
- *   OPTION = until=end | wait=DURATION | commit=MODE | take=N | lease=DURATION | peek
+ *   OPTION = until=end | wait=DURATION | commit=MODE | take=N | lease=DURATION | peek |
+ *            records=N
  *
  * A topic's name has no "@". An open file keeps only its name across restarts and forwarding, so
  * each process parses the options again.
@@ -15,12 +16,14 @@
 
 #define STREAM_NAME_WHY_LEN 256U
 #define STREAM_TAKE_MAX 65536U
+#define STREAM_RECORDS_MAX 4096U
 
 struct stream_options {
 	bool until_end, has_wait;
 	enum be_commit_mode commit;
-	bool peeks;    /* implies until_end */
-	uint32_t take; /* 0: it is a stream */
+	bool peeks;	  /* implies until_end */
+	uint16_t records; /* of one read of a queue; 0: the default */
+	uint32_t take;	  /* 0: it is a stream */
 	int64_t wait_ms;
 	int64_t lease_ms; /* 0: the default */
 };

@@ -269,7 +269,8 @@ static int fill(struct fs *fs, struct handle *h, size_t size, uint64_t pos, stru
 		return 0;
 	if (!f->is_unconfirmed) {
 		trim(h);
-		r = worker_render(fs, h, h->options.take ? STREAM_ANSWER_MAX : size, why);
+		r = is_stream(h) ? stream_limit_worker(fs, h, f->worker, why) : 0;
+		r = r ?: worker_render(fs, h, h->options.take ? STREAM_ANSWER_MAX : size, why);
 		if (r)
 			return r;
 		f->take_start = pos;

@@ -3,14 +3,19 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+/* A service manager may signal a command a moment before its worker. */
+#define STOP_SKEW_MS 1000
 
 sigset_t child_stop_signals(void)
 {
@@ -23,6 +28,34 @@ sigset_t child_stop_signals(void)
 	if (!sigaction(SIGHUP, NULL, &hangup) && hangup.sa_handler != SIG_IGN)
 		sigaddset(&signals, SIGHUP);
 	return signals;
+}
+
+static bool has_stop_signal(void)
+{
+	const sigset_t signals = child_stop_signals();
+	sigset_t pending;
+
+	return !sigpending(&pending) && !sigandset(&pending, &pending, &signals) &&
+	       !sigisemptyset(&pending);
+}
+
+void child_await_stop_signal(void)
+{
+	const sigset_t signals = child_stop_signals();
+	struct pollfd p = { signalfd(-1, &signals, SFD_CLOEXEC), POLLIN, 0 };
+
+	while (!has_stop_signal())
+		poll(&p, 1, p.fd < 0 ? STOP_SKEW_MS / 10 : -1);
+	if (p.fd >= 0)
+		close(p.fd);
+}
+
+bool child_was_stopped(int status, int stop_fd)
+{
+	const int number = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - 128;
+
+	return has_stop_signal() || poll(&(struct pollfd){ stop_fd, POLLIN, 0 }, 1,
+					 number == SIGTERM ? STOP_SKEW_MS : 0) > 0;
 }
 
 int child_open_input(struct word input)

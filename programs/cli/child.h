@@ -11,6 +11,11 @@
 /* The signals that stop the process after its running commands. SIGHUP is one of them unless it is
  * ignored, as under nohup. */
 sigset_t child_stop_signals(void);
+/* Waits until one of them is pending, and leaves it pending. They must be blocked. */
+void child_await_stop_signal(void);
+/* Call after a command has failed. Returns whether this process is being stopped, so that the same
+ * signal may have ended the command. stop_fd must become readable before the signal is consumed. */
+bool child_was_stopped(int status, int stop_fd);
 /* Checks that the program exists. A failed start must not count against a good record. */
 bool child_can_run(const char *program, struct refusal *r);
 /*

@@ -3,6 +3,7 @@
 #include "lib/base/clock.h"
 #include "programs/cli/child.h"
 #include "programs/cli/pipe_impl.h"
+#include "programs/cli/reach.h"
 #include "programs/client/text.h"
 
 #include "lib/base/time/backoff.h"
@@ -16,6 +17,9 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+/* The defaults of --attempts and --max-failures. */
+#define ATTEMPTS 3U
+#define FAILURES 10U
 #define BACKOFF_MAX_MS 60000
 /* After a signal, the process gets this many ticks without a running command to exit by itself. */
 #define STOP_TICKS 15
@@ -35,11 +39,41 @@ static void back_off(struct pipe *p)
 
 static bool give_up(struct pipe *p, const char *reason)
 {
-	const struct pipe_record *rec = &pipe_records(p)[p->s.bad_cnt];
+	const struct batch_record *rec = &pipe_records(p)[p->s.bad_cnt];
 
 	p->has_failed = true;
 	return refuse(&p->refusal, EINVAL, "stopped at %s %u %lld; %s", p->options->from,
 		      rec->partition, (long long)rec->off, reason);
+}
+
+static const struct batch_record *first_of_partition(const struct pipe *p, uint32_t partition)
+{
+	const struct batch_record *rec = pipe_records(p);
+
+	while (rec->partition != partition)
+		rec++;
+	return rec;
+}
+
+/* Leaves the record's partition for the rest of the session. The command may be broken, so no
+ * record becomes a dead letter before it has succeeded again. */
+static bool stall(struct pipe *p, const struct batch_record *rec)
+{
+	fprintf(stderr,
+		"topicfs %s: stopped at %s %u %lld; too many records in a row have failed, so fix "
+		"the command, or get past them with a higher --max-failures\n",
+		p->name, p->options->from, rec->partition, (long long)rec->off);
+	pipe_partitions(p)[rec->partition].is_stalled = true;
+	p->s.has_stalled = p->s.is_suspect = true;
+	p->failure_cnt = 0;
+	return true;
+}
+
+static bool refuse_stalled(struct pipe *p)
+{
+	p->has_failed = true;
+	return refuse(&p->refusal, EINVAL, "no other partition of %s has records to process",
+		      p->options->from);
 }
 
 /* The next record has failed alone. A bad record becomes a dead letter only when a later one has
@@ -48,11 +82,11 @@ static bool on_record_failed(struct pipe *p)
 {
 	const struct pipe_options *o = p->options;
 	struct pipe_session *s = &p->s;
-	const struct pipe_record *rec = &pipe_records(p)[s->bad_cnt];
+	const struct batch_record *rec = &pipe_records(p)[s->bad_cnt];
 
-	fprintf(stderr, "topicfs pipe: %s %u %lld, attempt %u: %s\n", o->from, rec->partition,
-		(long long)rec->off, ++s->attempt_cnt, p->refusal.detail);
-	if (s->attempt_cnt < o->attempt_cnt) {
+	fprintf(stderr, "topicfs %s: %s %u %lld, attempt %u: %s\n", p->name, o->from,
+		rec->partition, (long long)rec->off, ++s->attempt_cnt, p->refusal.detail);
+	if (s->attempt_cnt < (o->attempt_cnt ?: ATTEMPTS)) {
 		back_off(p);
 		return true;
 	}
@@ -60,8 +94,8 @@ static bool on_record_failed(struct pipe *p)
 		return give_up(p, "its output does not fit into a transaction");
 	if (!o->has_dead_letters)
 		return give_up(p, "fix the command, or skip such records with --dead-letters");
-	if (p->failure_cnt + s->bad_cnt + 1 >= o->failure_max)
-		return give_up(p, "too many records in a row have failed (--max-failures)");
+	if (p->failure_cnt + s->bad_cnt + 1 >= (o->failure_max ?: FAILURES))
+		return stall(p, first_of_partition(p, rec->partition));
 	buf_printf(&s->reasons, "%.*s%s%s\n", (int)strcspn(p->refusal.detail, "\n"),
 		   p->refusal.detail, *p->errors ? ": " : "", p->errors);
 	s->bad_cnt++;
@@ -75,16 +109,12 @@ static bool on_record_failed(struct pipe *p)
  * next record does not suit the format. */
 static uint32_t choose_batch(const struct pipe *p, struct word *ret_input)
 {
-	const struct pipe_record *rec = pipe_records(p);
-	uint32_t max = MIN(pipe_record_cnt(p) - p->s.bad_cnt, p->batch_cnt), cnt = 0;
+	const struct batch_record *rec = pipe_records(p);
 
 	*ret_input = (struct word){ (const char *)p->s.in.text.data, 0 };
 	for (uint32_t i = 0; i < p->s.bad_cnt; i++)
 		ret_input->text += rec++->len;
-	while (cnt < max && !rec[cnt].needs_json &&
-	       (!cnt || ret_input->len + rec[cnt].len <= PIPE_INPUT_MAX))
-		ret_input->len += rec[cnt++].len;
-	return cnt;
+	return batch_choose(&p->size, rec, pipe_record_cnt(p) - p->s.bad_cnt, &ret_input->len);
 }
 
 static void on_committed(struct pipe *p, uint32_t cnt)
@@ -92,9 +122,8 @@ static void on_committed(struct pipe *p, uint32_t cnt)
 	p->failure_cnt = p->s.attempt_cnt = 0;
 	retry_reset(&p->retry);
 	p->outage = (struct outage){ 0 };
-	/* After one success, the other half of a failed batch is still to come. */
-	if (cnt == p->batch_cnt && ++p->success_cnt >= 2)
-		p->batch_cnt = MIN(2 * cnt, p->options->batch_cnt);
+	p->s.is_suspect = false;
+	batch_on_success(&p->size, cnt);
 }
 
 /* The sum of the input's leader epochs, which changes at every election. */
@@ -103,7 +132,7 @@ static bool read_epochs(struct pipe *p, uint64_t *ret)
 	struct word line;
 
 	buf_reset(&p->text);
-	if (!mount_read(&p->mount, &p->text, &p->refusal, "topics/%s/status", p->options->from))
+	if (!mount_read(p->mount, &p->text, &p->refusal, "topics/%s/status", p->options->from))
 		return false;
 	*ret = 0;
 	for (size_t pos = 0; text_line(&p->text, &pos, &line);)
@@ -119,15 +148,15 @@ static bool sync_input(struct pipe *p, uint32_t cnt)
 	uint64_t epochs = p->s.epochs;
 	bool has_synced = false;
 
-	for (uint32_t i = 0; i < cnt; i++) {
-		const struct pipe_record *rec = &pipe_records(p)[i];
+	for (uint32_t i = 0; p->options->to && i < cnt; i++) {
+		const struct batch_record *rec = &pipe_records(p)[i];
 		struct pipe_partition *part = &pipe_partitions(p)[rec->partition];
 		struct mount_file *f;
 		bool good;
 
 		if (rec->off < part->synced_to)
 			continue;
-		f = mount_file_open(&p->mount, O_RDONLY, &p->refusal, "topics/%s/%u",
+		f = mount_file_open(p->mount, O_RDONLY, &p->refusal, "topics/%s/%u",
 				    p->options->from, rec->partition);
 		good = f && mount_file_sync(f, &p->refusal);
 		mount_file_close(f);
@@ -149,20 +178,15 @@ static bool process(struct pipe *p)
 	enum pipe_result r;
 
 	if (!cnt)
-		return give_up(p,
-			       "a line cannot hold a tombstone or a value with a newline, so use "
-			       "--format json");
+		return give_up(p, BATCH_NEEDS_JSON_TEXT);
 	r = sync_input(p, p->s.bad_cnt + cnt) ? pipe_run(p, input) : PIPE_ERROR;
 	if (r == PIPE_DONE)
 		r = pipe_commit(p, cnt);
 	if (r == PIPE_DONE)
 		on_committed(p, cnt);
-	if (r == PIPE_BAD || (r == PIPE_ERROR && p->refusal.err == ETIMEDOUT)) {
-		p->batch_cnt = (cnt + 1) / 2;
-		p->success_cnt = 0;
-	}
-	/* The signal that stops this process may also have reached the command. */
-	if (r == PIPE_BAD && cnt == 1 && !p->is_stopped)
+	if (r == PIPE_BAD || (r == PIPE_ERROR && p->refusal.err == ETIMEDOUT))
+		batch_on_failure(&p->size, cnt);
+	if (r == PIPE_BAD && cnt == 1)
 		return on_record_failed(p);
 	return r != PIPE_ERROR;
 }
@@ -180,6 +204,8 @@ static bool serve(struct pipe *p)
 		/* This also shows that a read of 0 did not come from a stopping broker. */
 		if ((pipe_record_cnt(p) || is_at_end) && pipe_verify(p, 0) == PIPE_ERROR)
 			return false;
+		if (s->has_stalled && (is_at_end || !s->has_others))
+			return refuse_stalled(p);
 		p->is_at_end = is_at_end;
 		if (is_at_end || p->is_stopped)
 			break;
@@ -189,6 +215,8 @@ static bool serve(struct pipe *p)
 		} else if (s->in.has_failed) {
 			p->refusal = s->in.error;
 			return false;
+		} else if (s->bad_cnt && s->is_suspect) {
+			stall(p, pipe_records(p));
 		} else if (s->bad_cnt) {
 			if (pipe_reject(p) != PIPE_DONE)
 				return false;
@@ -201,6 +229,8 @@ static bool serve(struct pipe *p)
 
 static bool run_sessions(struct pipe *p)
 {
+	unsigned rejoin_cnt = 0;
+
 	while (!p->is_stopped) {
 		bool is_open = pipe_check_topics(p) && read_epochs(p, &p->s.epochs) && pipe_join(p);
 		bool is_done = false, is_outdated;
@@ -209,11 +239,11 @@ static bool run_sessions(struct pipe *p)
 			is_open = pipe_reconnect(p);
 		is_outdated = p->s.is_outdated;
 		pipe_leave(p);
-		if (is_done)
+		if (is_done && !(p->is_at_end && once_has_orphans(&p->once, &rejoin_cnt)))
 			break;
-		if (is_outdated)
+		if (is_outdated || is_done)
 			continue;
-		if (p->has_failed || !retry_allows(&p->retry, "pipe", &p->mount, &p->refusal, true))
+		if (p->has_failed || !retry_allows(&p->retry, p->name, p->mount, &p->refusal, true))
 			return false;
 		/* Instances that have failed together must not join together again. */
 		poll(&(struct pollfd){ p->stop_fd, POLLIN, 0 }, 1,
@@ -232,20 +262,21 @@ static void *watch_signals(void *pipe)
 	struct pipe *p = pipe;
 	int number;
 
-	sigwait(&signals, &number);
+	child_await_stop_signal();
 	p->is_stopped = true;
 	eventfd_write(p->stop_fd, 1);
+	sigwait(&signals, &number);
 	for (unsigned ticks = 0; ticks < STOP_TICKS; ticks += !p->is_running) {
 		number = sigtimedwait(&signals, NULL, &(struct timespec){ 0, STOP_TICK_NS });
 		if (number > 0)
 			break;
 	}
-	mount_end_session(&p->mount);
+	mount_end_session(p->mount);
 	if (number > 0)
 		_exit(128 + number);
 	if (!p->options->is_once)
 		_exit(EXIT_SUCCESS);
-	dprintf(STDERR_FILENO, "topicfs pipe: " STOPPED_EARLY "\n");
+	dprintf(STDERR_FILENO, "topicfs %s: " STOPPED_EARLY "\n", p->name);
 	_exit(EXIT_FAILURE);
 }
 
@@ -279,13 +310,29 @@ static bool is_complete(struct pipe *p)
 		      p->options->from);
 }
 
-int cmd_pipe(const struct pipe_options *options)
+void pipe_main(const struct pipe_options *options, const struct mount *m)
 {
-	struct pipe p = { .options = options, .batch_cnt = options->batch_cnt };
+	struct pipe p = { .options = options,
+			  .name = options->to ? "pipe" : "work",
+			  .mount = m,
+			  .size = { options->batch_cnt, options->batch_cnt } };
 	bool good = catch_signals(&p) && pipe_set_up(&p) && run_sessions(&p) && is_complete(&p);
 
 	if (!good)
-		fprintf(stderr, "topicfs pipe: %s\n", p.refusal.detail);
+		fprintf(stderr, "topicfs %s: %s\n", p.name, p.refusal.detail);
 	/* The signal thread still uses `p`. */
+	if (good && options->is_once)
+		_exit(once_finish(&p.once, p.name, &p.is_stopped));
 	_exit(good ? EXIT_SUCCESS : EXIT_FAILURE);
+}
+
+int cmd_pipe(const struct pipe_options *options)
+{
+	struct refusal refusal = {};
+	struct mount m;
+
+	if (reach_any_broker(&m, options->broker, &options->bridge, &refusal))
+		pipe_main(options, &m);
+	fprintf(stderr, "topicfs pipe: %s\n", refusal.detail);
+	return EXIT_FAILURE;
 }

@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/signalfd.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -68,32 +67,24 @@ static int run(struct pipe *p, int input_fd, int error_fd, int *ret_status)
 	return r ? r : waited;
 }
 
-/* How much of its input the command has taken, as far as the file shows it. */
-static size_t taken_len(int fd, struct word input)
+static int run_sink(struct pipe *p, int input_fd, int error_fd, int *ret_status)
 {
-	off_t pos = lseek(fd, 0, SEEK_CUR);
-	struct stat st;
+	const pid_t child = child_spawn(p->options->argv, environ, input_fd, -1, error_fd);
 
-	/* Reading a reopened /dev/stdin or a mapping changes only the access time. */
-	if (pos <= 0)
-		return !fstat(fd, &st) && st.st_atime ? input.len : 0;
-	/* The last record is complete without its newline. */
-	if ((size_t)pos + 1 == input.len && input.text[pos - 1] != '\n')
-		return input.len;
-	return (size_t)pos;
+	return child < 0 ? child : wait_for(p, child, ret_status);
 }
 
+/* *ret_is_read tells whether the batch counts as read. If not, p->refusal has the reason. */
 static int run_on(struct pipe *p, struct word input, int error_fd, int *ret_status,
-		  size_t *ret_taken_len)
+		  bool *ret_is_read)
 {
-	const struct timespec never_read[] = { { 0 }, { .tv_nsec = UTIME_OMIT } };
-	int fd = child_open_input(input), r;
+	const struct pipe_options *o = p->options;
+	int fd = batch_open_input(input), r;
 
 	if (fd < 0)
 		return fd;
-	r = futimens(fd, never_read) ? -errno : run(p, fd, error_fd, ret_status);
-	if (!r)
-		*ret_taken_len = taken_len(fd, input);
+	r = (o->to ? run : run_sink)(p, fd, error_fd, ret_status);
+	*ret_is_read = o->allows_unread || batch_was_read(fd, input.len, o->argv[0], &p->refusal);
 	close(fd);
 	return r;
 }
@@ -103,13 +94,13 @@ enum pipe_result pipe_run(struct pipe *p, struct word input)
 	struct buf *out = &p->output;
 	struct child_errors *errors = NULL;
 	int status = 0, r = child_errors_begin(&errors);
-	size_t len = 0;
+	bool is_read = false;
 	char text[64];
 
 	buf_reset(out);
 	p->is_running = true;
 	if (r >= 0) {
-		r = run_on(p, input, r, &status, &len);
+		r = run_on(p, input, r, &status, &is_read);
 		child_errors_end(errors, p->errors);
 	}
 	if (!status)
@@ -124,21 +115,18 @@ enum pipe_result pipe_run(struct pipe *p, struct word input)
 		refuse(&p->refusal, r, "cannot run %.200s: %s", p->options->argv[0], strerror(-r));
 		return PIPE_ERROR;
 	}
+	if (status && child_was_stopped(status, p->stop_fd)) {
+		p->is_stopped = true;
+		return PIPE_AGAIN;
+	}
 	if (status) {
 		child_describe(status, text, sizeof(text));
 		refuse(&p->refusal, EINVAL, "%s", text);
 		return PIPE_BAD;
 	}
 	/* The command is at fault, so no record may become a dead letter. */
-	if (len < input.len && !p->options->allows_unread) {
+	if (!is_read) {
 		p->has_failed = true;
-		refuse(&p->refusal, EINVAL,
-		       "%.100s exited after reading %zu of %zu bytes, so its batch was not "
-		       "committed; "
-		       "make it read all input, pass single records with --batch 1, or skip the "
-		       "rest "
-		       "with --allow-unread",
-		       p->options->argv[0], len, input.len);
 		return PIPE_ERROR;
 	}
 	if (out->len && out->data[out->len - 1] != '\n')

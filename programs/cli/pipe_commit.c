@@ -4,6 +4,7 @@
  */
 #include "lib/base/word_parse.h"
 #include "programs/cli/pipe_impl.h"
+#include "programs/cli/work_commit.h"
 #include "programs/client/text.h"
 
 #include <errno.h>
@@ -25,7 +26,7 @@ static bool find_field(struct scan *s, const char *field)
 static bool read_member(struct pipe *p, const char *member)
 {
 	buf_reset(&p->text);
-	return mount_read(&p->mount, &p->text, &p->refusal, "groups/%s/members/%s",
+	return mount_read(p->mount, &p->text, &p->refusal, "groups/%s/members/%s",
 			  p->options->group, member);
 }
 
@@ -34,7 +35,7 @@ static bool list_members(struct pipe *p, struct buf *out)
 	char path[PIPE_NAME_LEN + 32];
 
 	snprintf(path, sizeof(path), "groups/%s/members", p->options->group);
-	return mount_list(&p->mount, out, &p->refusal, path);
+	return mount_list(p->mount, out, &p->refusal, path);
 }
 
 static bool has_line(const struct buf *text, struct word wanted)
@@ -87,13 +88,13 @@ static void remove_old_ids(struct pipe *p)
 
 	pipe_name_id(p, "m-", prefix);
 	len = strlen(prefix) - strlen("m-");
-	mount_list(&p->mount, &ids, &ignored, "transactions");
+	mount_list(p->mount, &ids, &ignored, "transactions");
 	if (!list_members(p, &members))
 		buf_reset(&ids);
 	for (size_t pos = 0; text_line(&ids, &pos, &id);)
 		if (id.len > strlen(prefix) && !memcmp(id.text, prefix, strlen(prefix)) &&
 		    !has_line(&members, (struct word){ id.text + len, id.len - len }))
-			mount_rmdir(&p->mount, &ignored, "transactions/%.*s", (int)id.len, id.text);
+			mount_rmdir(p->mount, &ignored, "transactions/%.*s", (int)id.len, id.text);
 	buf_fini(&ids);
 	buf_fini(&members);
 }
@@ -103,12 +104,14 @@ static bool open_id(struct pipe *p)
 {
 	struct pipe_session *s = &p->s;
 
+	if (!p->options->to)
+		return true;
 	pipe_name_id(p, s->member, s->id);
-	if (!mount_mkdir(&p->mount, &p->refusal, "transactions/%s", s->id) &&
+	if (!mount_mkdir(p->mount, &p->refusal, "transactions/%s", s->id) &&
 	    p->refusal.err != EEXIST)
 		return false;
 	s->control =
-		mount_file_open(&p->mount, O_RDWR, &p->refusal, "transactions/%s/control", s->id);
+		mount_file_open(p->mount, O_RDWR, &p->refusal, "transactions/%s/control", s->id);
 	buf_reset(&p->text);
 	if (!s->control || mount_file_read(s->control, &p->text, KIB, &p->refusal) < 0)
 		return false;
@@ -119,12 +122,11 @@ static bool open_id(struct pipe *p)
 bool pipe_join(struct pipe *p)
 {
 	struct buf before = { 0 }, after = { 0 };
-	bool good =
-		mount_topic_instance(&p->mount, p->options->from, &p->s.instance, &p->refusal) &&
-		list_members(p, &before) && pipe_input_open(p) && list_members(p, &after) &&
-		find_member(p, &before, &after) && open_id(p);
+	bool good = mount_topic_instance(p->mount, p->options->from, &p->s.instance, &p->refusal) &&
+		    list_members(p, &before) && pipe_input_open(p) && list_members(p, &after) &&
+		    find_member(p, &before, &after) && open_id(p);
 
-	if (good)
+	if (good && p->options->to)
 		remove_old_ids(p);
 	buf_fini(&before);
 	buf_fini(&after);
@@ -138,16 +140,18 @@ void pipe_leave(struct pipe *p)
 	pipe_input_close(p);
 	mount_file_close(s->control);
 	if (s->control)
-		mount_rmdir(&p->mount, &(struct refusal){ 0 }, "transactions/%s", s->id);
+		mount_rmdir(p->mount, &(struct refusal){ 0 }, "transactions/%s", s->id);
 	buf_fini(&s->reasons);
 	*s = (struct pipe_session){ 0 };
 }
 
 /* ---- Lost connections ---- */
 
-static bool has_lost_id(const struct pipe_session *s)
+static bool has_lost_id(const struct pipe *p)
 {
-	return mount_stream_roams(s->in.stream) &&
+	const struct pipe_session *s = &p->s;
+
+	return p->options->to && mount_stream_roams(s->in.stream) &&
 	       (!s->control || mount_file_has_ended(s->control));
 }
 
@@ -169,11 +173,11 @@ bool pipe_reconnect(struct pipe *p)
 	const struct pipe_session *s = &p->s;
 
 	if (!mount_stream_roams(s->in.stream) || p->has_failed || s->is_outdated ||
-	    s->in.has_failed || !(outage_is_cause(&p->refusal) || has_lost_id(s)))
+	    s->in.has_failed || !(outage_is_cause(&p->refusal) || has_lost_id(p)))
 		return false;
 	do {
 		if (outage_is_cause(&p->refusal))
-			outage_note(&p->outage, &p->retry, "pipe", &p->mount, &p->refusal);
+			outage_note(&p->outage, &p->retry, p->name, p->mount, &p->refusal);
 		poll(NULL, 0, RETRY_MS);
 		if (reopen_id(p))
 			return true;
@@ -202,11 +206,19 @@ static bool read_assignment(struct pipe *p)
 	for (uint32_t i = 0; i < pipe_partition_cnt(p); i++)
 		pipe_partitions(p)[i].is_assigned = pipe_partitions(p)[i].has_next = false;
 	scan_init(&s, p->text.data, p->text.len);
-	if (find_field(&s, "assignment") && find_field(&s, p->options->from) && scan_open(&s, '['))
-		while (scan_element(&s) && scan_value(&s, &value))
-			if (scan_uint(&value, UINT32_MAX, &number) &&
-			    number < pipe_partition_cnt(p))
-				pipe_partitions(p)[number].is_assigned = true;
+	p->s.has_others = false;
+	if (!find_field(&s, "assignment") || !find_field(&s, p->options->from) ||
+	    !scan_open(&s, '['))
+		return true;
+	while (scan_element(&s) && scan_value(&s, &value) &&
+	       scan_uint(&value, UINT32_MAX, &number)) {
+		struct pipe_partition *part =
+			number < pipe_partition_cnt(p) ? &pipe_partitions(p)[number] : NULL;
+
+		if (part)
+			part->is_assigned = !part->is_stalled;
+		p->s.has_others |= !part || !part->is_stalled;
+	}
 	return true;
 }
 
@@ -218,7 +230,7 @@ static bool read_committed(struct pipe *p, uint32_t partition)
 	size_t pos = 0;
 
 	buf_reset(&p->text);
-	if (!mount_read(&p->mount, &p->text, &p->refusal, "groups/%s/offsets/%s/%u",
+	if (!mount_read(p->mount, &p->text, &p->refusal, "groups/%s/offsets/%s/%u",
 			p->options->group, p->options->from, partition))
 		return false;
 	if (text_line(&p->text, &pos, &line) && text_word(&line, &offset))
@@ -234,21 +246,21 @@ static bool read_committed(struct pipe *p, uint32_t partition)
 enum pipe_result pipe_verify(struct pipe *p, uint32_t cnt)
 {
 	struct pipe_input *in = &p->s.in;
-	struct pipe_record *records = pipe_records(p);
+	struct batch_record *records = pipe_records(p);
 	uint32_t kept = 0, first_removed = UINT32_MAX;
 	size_t from = 0, to = 0;
 	uint64_t instance;
 
 	/* If the topic is deleted after this check, the generation changes. */
 	if (!read_assignment(p) ||
-	    !mount_topic_instance(&p->mount, p->options->from, &instance, &p->refusal))
+	    !mount_topic_instance(p->mount, p->options->from, &instance, &p->refusal))
 		return PIPE_ERROR;
 	if (instance != p->s.instance) {
 		refuse(&p->refusal, ESTALE, "%s was deleted and created again", p->options->from);
 		return PIPE_ERROR;
 	}
 	for (uint32_t i = 0; i < pipe_record_cnt(p); i++) {
-		const struct pipe_record rec = records[i];
+		const struct batch_record rec = records[i];
 		struct pipe_partition *part = &pipe_partitions(p)[rec.partition];
 
 		if (part->is_assigned && !part->has_next && !read_committed(p, rec.partition))
@@ -285,7 +297,7 @@ static enum pipe_result reject(struct pipe *p)
 	struct pipe_session *s = &p->s;
 
 	while (s->bad_cnt) {
-		const struct pipe_record *rec = pipe_records(p);
+		const struct batch_record *rec = pipe_records(p);
 		struct word reason = { 0 };
 		size_t len = 0;
 
@@ -293,11 +305,11 @@ static enum pipe_result reject(struct pipe *p)
 		buf_reset(&p->text);
 		buf_printf(&p->text, "%s %u %lld %.*s\n", p->options->from, rec->partition,
 			   (long long)rec->off, (int)reason.len, reason.text);
-		if (!mount_write(&p->mount, &p->text, &p->refusal, "groups/%s/reject",
+		if (!mount_write(p->mount, &p->text, &p->refusal, "groups/%s/reject",
 				 p->options->group))
 			return PIPE_ERROR;
-		fprintf(stderr, "topicfs pipe: %s %u %lld is a dead letter\n", p->options->from,
-			rec->partition, (long long)rec->off);
+		fprintf(stderr, "topicfs %s: %s %u %lld is a dead letter\n", p->name,
+			p->options->from, rec->partition, (long long)rec->off);
 		buf_consume(&s->reasons, len);
 		pipe_input_consume(p, 1);
 		s->bad_cnt--;
@@ -309,7 +321,7 @@ static enum pipe_result reject(struct pipe *p)
 /* The count must outlive the process, or a broken command under cron would never stop. */
 enum pipe_result pipe_reject(struct pipe *p)
 {
-	const struct pipe_record last = pipe_records(p)[p->s.bad_cnt - 1];
+	const struct batch_record last = pipe_records(p)[p->s.bad_cnt - 1];
 
 	if (reject(p) != PIPE_DONE)
 		return PIPE_ERROR;
@@ -317,7 +329,7 @@ enum pipe_result pipe_reject(struct pipe *p)
 	buf_printf(&p->text, "member=%s generation=%llu %s %u %lld " FAILURES_PREFIX "%u\n",
 		   p->s.member, (unsigned long long)p->s.generation, p->options->from,
 		   last.partition, (long long)last.off + 1, p->failure_cnt);
-	return mount_write(&p->mount, &p->text, &p->refusal, "groups/%s/commit", p->options->group)
+	return mount_write(p->mount, &p->text, &p->refusal, "groups/%s/commit", p->options->group)
 		       ? PIPE_DONE
 		       : PIPE_ERROR;
 }
@@ -335,7 +347,7 @@ static bool write_file(struct pipe *p, const struct buf *text, const char *dir, 
 		       const char *suffix)
 {
 	struct mount_file *f =
-		mount_file_open(&p->mount, O_WRONLY, &p->refusal, "transactions/%s@%llu/%s/%s%s",
+		mount_file_open(p->mount, O_WRONLY, &p->refusal, "transactions/%s@%llu/%s/%s%s",
 				p->s.id, (unsigned long long)p->s.number, dir, name, suffix);
 	ssize_t len = f ? 0 : -1;
 
@@ -371,7 +383,8 @@ static enum pipe_result write_output(struct pipe *p)
 	return blame_batch(p);
 }
 
-static bool write_offsets(struct pipe *p, uint32_t cnt)
+/* Sets each partition's `next` to its end in the first cnt records, or to 0. */
+static void find_ends(struct pipe *p, uint32_t cnt)
 {
 	struct pipe_partition *parts = pipe_partitions(p);
 
@@ -379,6 +392,13 @@ static bool write_offsets(struct pipe *p, uint32_t cnt)
 		parts[i].next = 0;
 	for (uint32_t i = 0; i < cnt; i++)
 		parts[pipe_records(p)[i].partition].next = pipe_records(p)[i].off + 1;
+}
+
+static bool write_offsets(struct pipe *p, uint32_t cnt)
+{
+	const struct pipe_partition *parts = pipe_partitions(p);
+
+	find_ends(p, cnt);
 	buf_reset(&p->text);
 	for (uint32_t i = 0; i < pipe_partition_cnt(p); i++)
 		if (parts[i].next)
@@ -404,7 +424,7 @@ static enum pipe_result transact(struct pipe *p, uint32_t cnt)
 
 static enum pipe_result try_commit(struct pipe *p, uint32_t cnt)
 {
-	if (has_lost_id(&p->s) && !reopen_id(p))
+	if (has_lost_id(p) && !reopen_id(p))
 		return PIPE_ERROR;
 	for (uint64_t refused = UINT64_MAX;; refused = p->s.generation) {
 		enum pipe_result r = pipe_verify(p, p->s.bad_cnt + cnt);
@@ -422,12 +442,31 @@ static enum pipe_result try_commit(struct pipe *p, uint32_t cnt)
 	}
 }
 
+/* The command has had its effect, so this commits whatever has become of the partitions. A later
+ * offset of another member ends the session. */
+static enum pipe_result commit_sink(struct pipe *p, uint32_t cnt)
+{
+	struct work_job last = { .group = p->options->group, .topic = p->options->from };
+
+	if (reject(p) != PIPE_DONE)
+		return PIPE_ERROR;
+	find_ends(p, cnt);
+	for (; last.partition < pipe_partition_cnt(p); last.partition++) {
+		last.record.offset = pipe_partitions(p)[last.partition].next - 1;
+		if (last.record.offset >= 0 &&
+		    !work_commit(p->mount, &last, p->s.instance, &p->refusal))
+			return PIPE_ERROR;
+	}
+	pipe_input_consume(p, cnt);
+	return PIPE_DONE;
+}
+
 enum pipe_result pipe_commit(struct pipe *p, uint32_t cnt)
 {
 	enum pipe_result r;
 
 	do
-		r = try_commit(p, cnt);
+		r = p->options->to ? try_commit(p, cnt) : commit_sink(p, cnt);
 	while (r == PIPE_ERROR && pipe_reconnect(p));
 	return r;
 }

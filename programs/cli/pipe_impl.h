@@ -1,7 +1,8 @@
 /*
  * `topicfs pipe` runs a filter on batches of records, and commits each batch's output and offsets
  * in one transaction. docs/internals/coordinators.md#the-pipe-command explains why that happens
- * exactly once.
+ * exactly once. `topicfs work --batch` on a consumer group is a pipe without an output topic, a
+ * *sink*, which needs no transaction.
  *
  *   pipe.c          the main loop: batches, failures and signals
  *   pipe_setup.c    the checks at startup, and the creation of the group
@@ -23,29 +24,21 @@
 #include "daemon/config/options.h"
 #include "lib/base/limits.h"
 #include "lib/protocol/roaming.h"
+#include "programs/cli/batch.h"
 #include "programs/cli/child_errors.h"
+#include "programs/cli/once.h"
 #include "programs/cli/outage.h"
 
 #include <stdatomic.h>
 
-/* The most input of one run, except for a single larger record. */
-#define PIPE_INPUT_MAX (8 * MIB)
 /* The most output of one run. No transaction could hold more with the default settings. */
 #define PIPE_OUTPUT_MAX (64 * MIB)
 #define PIPE_NAME_LEN (NODE_NAME_MAX + 1)
 
-struct pipe_record {
-	int64_t off;
-	int64_t after; /* the offset after the partition's previous record, or -1 if there is none
-			*/
-	uint32_t partition;
-	uint32_t len;	 /* in pipe_input.text */
-	bool needs_json; /* a line cannot hold it: it is a tombstone, or its value has a newline */
-};
-
 struct pipe_partition {
 	int64_t read_to;   /* the offset after the last record read; 0: none */
 	int64_t synced_to; /* read_to at the last sync of the partition */
+	bool is_stalled;   /* at too many bad records; the session ignores the rest */
 	/* Scratch values of pipe_verify() and pipe_commit(). */
 	int64_t next;
 	bool is_assigned, has_next;
@@ -54,7 +47,7 @@ struct pipe_partition {
 struct pipe_input {
 	struct mount_file *stream;
 	struct buf lines;      /* an incomplete line of the stream */
-	struct buf records;    /* struct pipe_record */
+	struct buf records;    /* struct batch_record */
 	struct buf text;       /* the records as the command gets them */
 	struct buf partitions; /* struct pipe_partition, by number */
 	struct buf arena;
@@ -79,11 +72,16 @@ struct pipe_session {
 	uint32_t bad_cnt;
 	struct buf reasons;
 	uint32_t attempt_cnt; /* failed runs of the next record alone */
+	bool has_stalled;     /* any partition has */
+	bool is_suspect;      /* no run has succeeded since then */
+	bool has_others;      /* as of pipe_verify(), an assigned partition is not stalled */
 };
 
 struct pipe {
 	const struct pipe_options *options;
-	struct mount mount;
+	const char *name; /* of the subcommand */
+	struct once once;
+	const struct mount *mount;
 	int64_t heartbeat_ms, backoff_ms;
 	int stop_fd;  /* readable once no more commands may start */
 	int child_fd; /* a signalfd for SIGCHLD */
@@ -98,9 +96,8 @@ struct pipe {
 	struct roaming_id stream_id; /* of the previous session */
 	struct buf output, text;
 	char errors[CHILD_ERRORS_LEN]; /* the end of the last run's standard error, if it failed */
-	uint32_t batch_cnt;	       /* the most records in the next run */
-	uint32_t success_cnt;	       /* full batches since batch_cnt changed */
-	uint32_t failure_cnt;	       /* bad records since the last successful run */
+	struct batch_size size;
+	uint32_t failure_cnt; /* bad records since the last successful run */
 };
 
 enum pipe_result {
@@ -110,14 +107,14 @@ enum pipe_result {
 	PIPE_ERROR, /* the session must end */
 };
 
-static inline struct pipe_record *pipe_records(const struct pipe *p)
+static inline struct batch_record *pipe_records(const struct pipe *p)
 {
-	return (struct pipe_record *)(void *)p->s.in.records.data;
+	return (struct batch_record *)(void *)p->s.in.records.data;
 }
 
 static inline uint32_t pipe_record_cnt(const struct pipe *p)
 {
-	return (uint32_t)(p->s.in.records.len / sizeof(struct pipe_record));
+	return (uint32_t)(p->s.in.records.len / sizeof(struct batch_record));
 }
 
 static inline struct pipe_partition *pipe_partitions(const struct pipe *p)
@@ -129,6 +126,9 @@ static inline uint32_t pipe_partition_cnt(const struct pipe *p)
 {
 	return (uint32_t)(p->s.in.partitions.len / sizeof(struct pipe_partition));
 }
+
+/* Runs a pipe or a sink, and exits. */
+[[noreturn]] void pipe_main(const struct pipe_options *options, const struct mount *m);
 
 /* pipe_setup.c */
 bool pipe_set_up(struct pipe *p);

@@ -7,7 +7,6 @@
 #include "programs/client/text.h"
 
 #include "lib/protocol/files.h"
-#include "lib/record/json.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +20,7 @@
 bool pipe_input_open(struct pipe *p)
 {
 	const struct pipe_options *o = p->options;
-	const struct mount *m = &p->mount;
+	const struct mount *m = p->mount;
 	char path[FILES_PATH_LEN];
 
 	snprintf(path, sizeof(path), "groups/%s/topics/%s@commit=manual%s.json", o->group, o->from,
@@ -52,7 +51,7 @@ bool pipe_input_resume(struct pipe *p)
 		return true;
 	}
 	if (outage_is_cause(&in->error))
-		outage_note(&p->outage, &p->retry, "pipe", &p->mount, &in->error);
+		outage_note(&p->outage, &p->retry, p->name, p->mount, &in->error);
 	else
 		in->has_failed = true;
 	return false;
@@ -72,63 +71,16 @@ void pipe_input_close(struct pipe *p)
 
 /* ---- Records ---- */
 
-/* Appends a value that is not UTF-8. */
-static bool put_binary(struct pipe_input *in, struct word line)
-{
-	char message[JSON_ERR_LEN];
-	struct json_record decoded;
-
-	buf_reset(&in->arena);
-	if (json_get_record(line.text, line.len, &in->arena, &decoded, message, sizeof(message)))
-		return false;
-	buf_put(&in->text, in->arena.data + decoded.value.pos, decoded.value.len);
-	return true;
-}
-
-/* Appends the record's text. The fields of a line are always in the same order. */
-static bool parse(struct pipe_input *in, struct word line, bool is_json, struct pipe_record *ret)
-{
-	uint64_t partition = 0, offset = 0;
-	struct scan_value name, value;
-	struct scan s;
-
-	scan_init(&s, line.text, line.len);
-	scan_open(&s, '{');
-	while (scan_member(&s, &name) && scan_value(&s, &value) && !scan_is(&name, "offset"))
-		if (scan_is(&name, "partition"))
-			scan_uint(&value, PARTITION_CNT_MAX, &partition);
-	if (s.why || !scan_uint(&value, INT64_MAX - 1, &offset))
-		return false;
-	*ret = (struct pipe_record){ .off = (int64_t)offset, .partition = (uint32_t)partition };
-	if (is_json) {
-		buf_put(&in->text, line.text, line.len);
-		return true;
-	}
-	while (scan_member(&s, &name) && scan_value(&s, &value)) {
-		if (!scan_is(&name, "value"))
-			continue;
-		if (value.type == SCAN_STRING)
-			scan_decode(&value, &in->text);
-		ret->needs_json = value.type == SCAN_NULL;
-		return true;
-	}
-	return put_binary(in, line);
-}
-
 static bool add(struct pipe *p, struct word line)
 {
 	struct pipe_input *in = &p->s.in;
 	size_t start = in->text.len;
 	struct pipe_partition *part;
-	struct pipe_record rec;
+	struct batch_record rec;
 
-	if (!parse(in, line, p->options->is_json, &rec))
+	if (!batch_parse(line, p->options->is_json, &in->text, &in->arena, &rec))
 		return refuse(&in->error, EBADMSG, "cannot decode a record of %s",
 			      p->options->from);
-	if (!p->options->is_json && in->text.len > start)
-		rec.needs_json = memchr(in->text.data + start, '\n', in->text.len - start);
-	buf_put_u8(&in->text, '\n');
-	rec.len = (uint32_t)(in->text.len - start);
 	if (rec.partition >= pipe_partition_cnt(p))
 		buf_put_zero(&in->partitions,
 			     (rec.partition + 1 - pipe_partition_cnt(p)) * sizeof(*part));
@@ -136,6 +88,10 @@ static bool add(struct pipe *p, struct word line)
 	    buf_reserve(&in->records, sizeof(rec)))
 		return refuse(&in->error, ENOMEM, "out of memory");
 	part = &pipe_partitions(p)[rec.partition];
+	if (part->is_stalled) {
+		in->text.len = start;
+		return true;
+	}
 	/* The stream goes back if the partition was revoked and assigned again. */
 	rec.after = part->read_to && part->read_to <= rec.off ? part->read_to : -1;
 	part->read_to = rec.off + 1;
@@ -150,7 +106,7 @@ void pipe_input_consume(struct pipe *p, uint32_t cnt)
 	for (uint32_t i = 0; i < cnt; i++)
 		len += pipe_records(p)[i].len;
 	buf_consume(&p->s.in.text, len);
-	buf_consume(&p->s.in.records, cnt * sizeof(struct pipe_record));
+	buf_consume(&p->s.in.records, cnt * sizeof(struct batch_record));
 }
 
 /* ---- Reading ---- */
@@ -172,7 +128,7 @@ static bool read_once(struct pipe *p, size_t max)
 		return pipe_input_resume(p);
 	/* The member has timed out, or retention has deleted records. The next read continues. */
 	if (in->is_stale && !was_stale) {
-		fprintf(stderr, "topicfs pipe: %s\n", in->error.detail);
+		fprintf(stderr, "topicfs %s: %s\n", p->name, in->error.detail);
 		p->was_stale = true;
 		buf_reset(&in->lines);
 		return true;
@@ -191,12 +147,15 @@ static bool read_once(struct pipe *p, size_t max)
 /* Whether the buffer has this many batches. */
 static bool holds(const struct pipe *p, uint32_t batch_cnt)
 {
-	return p->s.in.text.len >= (size_t)batch_cnt * PIPE_INPUT_MAX ||
+	return p->s.in.text.len >= (size_t)batch_cnt * BATCH_INPUT_MAX ||
 	       pipe_record_cnt(p) >= batch_cnt * p->options->batch_cnt;
 }
 
 static bool wants_more(const struct pipe *p)
 {
+	/* A read can release a partition, whose next owner would repeat a sink's running batch. */
+	if (p->is_running && !p->options->to)
+		return false;
 	/* The bad records are not part of the next batch. */
 	return !p->s.in.has_failed && !p->is_stopped &&
 	       (!holds(p, p->is_running ? 2 : 1) || pipe_record_cnt(p) == p->s.bad_cnt);

@@ -3,7 +3,6 @@
 #include "lib/base/name.h"
 #include "programs/cli/child.h"
 #include "programs/cli/pipe_impl.h"
-#include "programs/cli/reach.h"
 #include "programs/client/text.h"
 
 #include <errno.h>
@@ -37,23 +36,24 @@ void pipe_name_id(const struct pipe *p, const char *suffix, char ret[PIPE_NAME_L
 
 bool pipe_check_topics(struct pipe *p)
 {
-	return mount_permits(&p->mount, R_OK, &p->refusal, "topics/%s/all", p->options->from) &&
-	       mount_permits(&p->mount, F_OK, &p->refusal, "topics/%s/all", p->options->to);
+	return mount_permits(p->mount, R_OK, &p->refusal, "topics/%s/all", p->options->from) &&
+	       (!p->options->to ||
+		mount_permits(p->mount, F_OK, &p->refusal, "topics/%s/all", p->options->to));
 }
 
 static bool make_dir(struct pipe *p, const char *dir, const char *name)
 {
-	return mount_mkdir(&p->mount, &p->refusal, "%s/%s", dir, name) || p->refusal.err == EEXIST;
+	return mount_mkdir(p->mount, &p->refusal, "%s/%s", dir, name) || p->refusal.err == EEXIST;
 }
 
 static bool exists(struct pipe *p, const char *dir, const char *name)
 {
-	return mount_permits(&p->mount, F_OK, &p->refusal, "%s/%s", dir, name);
+	return mount_permits(p->mount, F_OK, &p->refusal, "%s/%s", dir, name);
 }
 
 static void remove_marker(struct pipe *p, const char *marker)
 {
-	mount_rmdir(&p->mount, &(struct refusal){ 0 }, "transactions/%s", marker);
+	mount_rmdir(p->mount, &(struct refusal){ 0 }, "transactions/%s", marker);
 }
 
 /* Creating a group and setting commit=manual are two steps. A transactional ID marks the time
@@ -79,7 +79,7 @@ static bool create_group(struct pipe *p)
 	}
 	if (!exists(p, "transactions", marker))
 		return p->refusal.err == ENOENT;
-	if (!mount_write_str(&p->mount, "commit=manual\n", &p->refusal, "groups/%s/config", group))
+	if (!mount_write_str(p->mount, "commit=manual\n", &p->refusal, "groups/%s/config", group))
 		return false;
 	remove_marker(p, marker);
 	return true;
@@ -92,7 +92,7 @@ static void keep_offsets(struct pipe *p)
 	const char *group = p->options->group;
 	struct refusal r = { 0 };
 
-	if (!mount_write_str(&p->mount, "offsets.expire=false\n", &r, "groups/%s/config", group))
+	if (!mount_write_str(p->mount, "offsets.expire=false\n", &r, "groups/%s/config", group))
 		fprintf(stderr,
 			"topicfs pipe: warning: cannot set offsets.expire=false for %s: %s\n",
 			group, r.detail);
@@ -105,12 +105,12 @@ static bool check_group(struct pipe *p)
 	uint64_t timeout_ms;
 
 	buf_reset(config);
-	if (!mount_read(&p->mount, config, &p->refusal, "groups/%s/config", group))
+	if (!mount_read(p->mount, config, &p->refusal, "groups/%s/config", group))
 		return false;
 	if (word_is(text_setting(config, "mode"), "queue"))
 		return refuse(&p->refusal, EMEDIUMTYPE,
 			      "%s is a queue; use a consumer group, or topicfs work", group);
-	if (!word_is(text_setting(config, "commit"), "manual"))
+	if (p->options->to && !word_is(text_setting(config, "commit"), "manual"))
 		return refuse(
 			&p->refusal, EINVAL,
 			"%s commits automatically; use a new group, or write commit=manual to "
@@ -126,7 +126,7 @@ static bool check_group(struct pipe *p)
 	timeout_ms = MIN(timeout_ms, word_uint(text_setting(config, "session.timeout.ms")));
 	p->heartbeat_ms = (int64_t)MIN(timeout_ms / 4, (uint64_t)HEARTBEAT_MAX_MS);
 	p->backoff_ms = (int64_t)word_uint(text_setting(config, "redelivery.backoff.ms"));
-	if (!text_setting(config, "offsets.expire").len)
+	if (p->options->to && !text_setting(config, "offsets.expire").len)
 		keep_offsets(p);
 	return true;
 }
@@ -134,7 +134,7 @@ static bool check_group(struct pipe *p)
 /* A later EROFS is retried, because it usually means that a replica is missing. */
 static bool check_writable(struct pipe *p)
 {
-	struct mount_file *f = mount_file_open(&p->mount, O_WRONLY | O_APPEND, &p->refusal,
+	struct mount_file *f = mount_file_open(p->mount, O_WRONLY | O_APPEND, &p->refusal,
 					       "topics/%s/all", p->options->to);
 	bool is_open = f;
 
@@ -144,7 +144,9 @@ static bool check_writable(struct pipe *p)
 
 bool pipe_set_up(struct pipe *p)
 {
-	return child_can_run(p->options->argv[0], &p->refusal) &&
-	       reach_broker(&p->mount, p->options->broker, &p->options->bridge, &p->refusal) &&
-	       pipe_check_topics(p) && check_writable(p) && create_group(p) && check_group(p);
+	const struct pipe_options *o = p->options;
+
+	return child_can_run(o->argv[0], &p->refusal) && pipe_check_topics(p) &&
+	       (!o->to || (check_writable(p) && create_group(p))) && check_group(p) &&
+	       (!o->is_once || once_begin(&p->once, p->mount, o->group, o->from, &p->refusal));
 }

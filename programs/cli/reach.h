@@ -9,5 +9,8 @@
  * removes the secrets from the environment, so that child processes do not inherit them. */
 MUST_CHECK bool reach_broker(struct mount *m, const char *path, const struct bridge_options *o,
 			     struct refusal *r);
+/* The same, but without a path and a URL it uses the machine's only mount. */
+MUST_CHECK bool reach_any_broker(struct mount *m, const char *path, const struct bridge_options *o,
+				 struct refusal *r);
 
 #endif

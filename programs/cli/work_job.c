@@ -13,7 +13,7 @@
 #define PREFIX "TOPICFS_JOB_"
 /* The kernel limits one variable to 128 KiB. */
 #define KEY_MAX (64 * KIB)
-#define VARIABLE_CNT 7U
+#define VARIABLE_CNT 8U
 /* How often a keeper is called while it has no connection. */
 #define KEEP_MS 200
 /* How often the command is checked if a sandbox forbids pidfd_open(). */
@@ -30,6 +30,8 @@ static void put_variables(const struct work_job *job, struct buf *out)
 		   (long long)r->timestamp_ms, 0);
 	if (job->deliveries)
 		buf_printf(out, PREFIX "DELIVERIES=%llu%c", (unsigned long long)job->deliveries, 0);
+	if (r->value_len == RECORD_NULL)
+		buf_printf(out, PREFIX "TOMBSTONE=1%c", 0);
 	if (r->key_len > KEY_MAX || (r->key_len && memchr(r->key, '\0', r->key_len)))
 		return;
 	buf_put_str(out, PREFIX "KEY=");
@@ -77,6 +79,21 @@ static int await_exit(pid_t child, const struct work_keeper *keeper)
 	return status;
 }
 
+int work_command_run(char *const *argv, char *const *env, int input,
+		     const struct work_keeper *keeper, char ret_errors[CHILD_ERRORS_LEN])
+{
+	struct child_errors *errors = NULL;
+	int status, error_fd = child_errors_begin(&errors);
+	pid_t child;
+
+	if (error_fd < 0)
+		return error_fd;
+	child = child_spawn(argv, env, input, -1, error_fd);
+	status = child < 0 ? child : await_exit(child, keeper);
+	child_errors_end(errors, ret_errors);
+	return status;
+}
+
 int work_job_run(const struct work_job *job, char *const *argv, const struct work_keeper *keeper,
 		 char ret_errors[CHILD_ERRORS_LEN])
 {
@@ -84,23 +101,16 @@ int work_job_run(const struct work_job *job, char *const *argv, const struct wor
 	struct word value = { (const char *)r->value,
 			      r->value_len == RECORD_NULL ? 0 : r->value_len };
 	struct buf variables = { 0 };
-	struct child_errors *errors = NULL;
-	int status, error_fd = child_errors_begin(&errors);
-	pid_t child;
-	int input;
+	int status, input;
 	char **env;
 
-	if (error_fd < 0)
-		return error_fd;
 	put_variables(job, &variables);
 	env = new_environment(&variables);
 	input = env ? child_open_input(value) : -ENOMEM;
-	child = input < 0 ? input : child_spawn(argv, env, input, -1, error_fd);
+	status = input < 0 ? input : work_command_run(argv, env, input, keeper, ret_errors);
 	if (input >= 0)
 		close(input);
 	free(env);
 	buf_fini(&variables);
-	status = child < 0 ? child : await_exit(child, keeper);
-	child_errors_end(errors, ret_errors);
 	return status;
 }

@@ -25,5 +25,8 @@ struct work_keeper {
  * first case, ret_errors has the end of its standard error. keeper may be NULL. */
 int work_job_run(const struct work_job *job, char *const *argv, const struct work_keeper *keeper,
 		 char ret_errors[CHILD_ERRORS_LEN]);
+/* The same with this environment and standard input. */
+int work_command_run(char *const *argv, char *const *env, int input,
+		     const struct work_keeper *keeper, char ret_errors[CHILD_ERRORS_LEN]);
 
 #endif

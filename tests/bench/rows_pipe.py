@@ -1,11 +1,14 @@
-"""topicfs pipe with jq, compared with jq on a plain file."""
+"""topicfs pipe with jq, compared with jq on a plain file, and work --batch compared with pipe."""
 import json
 import os
 import time
 
+from rows_growth import children_ns, cpu_ns
 from rows_query import output_of
 
 RECORDS = 500000
+LINES = 1000000
+AWK = ("awk", "$1 % 2")
 JQ = ("jq", "-nc", "inputs | select(.amount > 100)")
 
 
@@ -48,7 +51,31 @@ class Filter:
         return {"ops": RECORDS, "seconds": seconds}
 
 
+def through_awk(bench, subcommand):
+    """The CPU time of the broker, the command and awk for each line."""
+    side = bench.sides["topicfs"]
+    side.check()
+    patterns = side.fresh(), side.fresh()
+    source, target = (os.path.dirname(pattern) for pattern in patterns)
+    output_of("sh", "-c", 'seq "$1" | dd of="$0/0" bs=512K iflag=fullblock conv=fsync', source,
+              str(LINES))
+    names = [f"awk-{time.monotonic_ns()}", os.path.basename(source)]
+    names = [*names, os.path.basename(target)] if subcommand == "pipe" else ["--batch", "100000",
+                                                                             *names]
+    before = cpu_ns(side.mount.pids()) + children_ns()
+    output_of("sh", "-c", '"$@" >"$0"', bench.sub("awk-out"), side.mount.argv[0], subcommand,
+              "--mount", side.mount.dir, "--once", *names, "--", *AWK)
+    spent = cpu_ns(side.mount.pids()) + children_ns() - before
+    for pattern in patterns:
+        side.drop(pattern)
+    return {"cpu": spent / LINES}
+
+
 def rows(bench, Row, Metric):
     jq = Filter(bench)
     return [Row("pipe-jq", "pipe", {"native": jq.on_file, "topicfs": jq.on_topics}, [
-        Metric("topicfs pipe with jq", "rate", "/s", under="native")], rounds=3)]
+        Metric("topicfs pipe with jq", "rate", "/s", under="native")], rounds=3),
+        Row("work-batch", "pipe", {"pipe": lambda: through_awk(bench, "pipe"),
+                                   "topicfs": lambda: through_awk(bench, "work")}, [
+            Metric("work --batch with awk, CPU per line", "cpu", "ns", under="pipe", most=1.5)],
+            rounds=3)]

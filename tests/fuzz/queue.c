@@ -37,14 +37,16 @@ static void check_records(const uint8_t *data, size_t len)
 	struct buf b = { 0 };
 	uint32_t partition;
 	struct cursor c;
+	struct marks offsets = {};
 	uint64_t cnt;
 
 	if (!queue_head_decode(data, len, &head))
 		queue_head_encode(&head, &b);
 	CHECK(!b.len || fuzz_equal(b.data, b.len, data, len));
 	buf_reset(&b);
-	if (!queue_letters_decode(data, len, &cnt))
-		queue_letters_encode(cnt, &b);
+	if (!queue_letters_decode(data, len, &cnt, &offsets))
+		queue_letters_encode(cnt, &offsets, &b);
+	marks_fini(&offsets);
 	CHECK(!b.len || fuzz_equal(b.data, b.len, data, len));
 	buf_reset(&b);
 	cur_init(&c, data, len);
@@ -64,7 +66,7 @@ static void check_requests(const char *text, size_t len)
 
 	request_lines_init(&lines, text, len);
 	while ((r = ack_line_next(&lines, &l, message)) > 0) {
-		CHECK(*l.topic ? l.from >= 0 && l.from < l.to && l.verb != ACK_RETURN
+		CHECK(*l.topic ? l.from >= 0 && l.from < l.to
 			       : (l.verb == ACK_RELEASE || l.verb == ACK_RETURN) && *l.holder);
 		CHECK(!(l.token && *l.holder) && l.delay_ms >= -1);
 		CHECK(!l.reason.len || !memchr(l.reason.text, '\n', l.reason.len));

@@ -1,6 +1,8 @@
 #include "daemon/coordinators/core/queue_impl.h"
 
+#include "lib/base/array.h"
 #include "lib/base/clock.h"
+#include "lib/base/fund.h"
 #include "lib/base/time/backoff.h"
 
 #include <stdlib.h>
@@ -63,6 +65,7 @@ void queue_fini(struct queue *q)
 	}
 	free(q->chunks);
 	buf_fini(&q->removed);
+	marks_fini(&q->letters);
 	clear_waiting(q);
 }
 
@@ -210,7 +213,8 @@ uint64_t queue_bytes(const struct queue *q)
 {
 	return ((uint64_t)q->ready.cap + q->delayed.cap) * sizeof(struct queue_item) +
 	       keys_bytes(&q->keys) + q->entry_cnt * ENTRY_BYTES +
-	       q->chunk_cnt * sizeof(struct queue_chunk) + q->reason_bytes;
+	       q->chunk_cnt * sizeof(struct queue_chunk) + q->reason_bytes +
+	       q->letters.cap * sizeof(*q->letters.v);
 }
 
 void queue_set_room(struct queue *q, uint64_t bytes)
@@ -678,11 +682,36 @@ bool queue_is_dead(const struct queue *q, int64_t off)
 	return e && e->state == QUEUE_DEAD;
 }
 
+bool queue_is_letter(const struct queue *q, int64_t off)
+{
+	return marks_skip(&q->letters, off) > off;
+}
+
+static void note_letter(struct marks *m, int64_t off)
+{
+	if (m->cnt == QUEUE_LETTERS_MAX)
+		memmove(m->v, m->v + 1, --m->cnt * sizeof(*m->v));
+	ARRAY_RESERVE_FUNDED(m->v, m->cnt, m->cap, 4);
+	const int r = marks_add(m, off, off + 1);
+
+	ASSERT(!r);
+}
+
+static void forget_letters(struct marks *m, int64_t from)
+{
+	while (m->cnt && m->v[m->cnt - 1].from >= from)
+		m->cnt--;
+	if (m->cnt)
+		m->v[m->cnt - 1].to = MIN(m->v[m->cnt - 1].to, from);
+}
+
 void queue_on_letter(struct queue *q, int64_t off, bool is_stored)
 {
 	if (!queue_is_dead(q, off))
 		return;
 	q->letter_cnt += is_stored;
+	if (is_stored)
+		note_letter(&q->letters, off);
 	finish(queue_find(q, off));
 }
 
@@ -723,6 +752,8 @@ void queue_on_truncated(struct queue *q, int64_t end)
 		return;
 	free_entries(q, end, INT64_MAX);
 	chunks_cut_from(q, end);
+	q->has_lost_letters |= q->letters.cnt > 0;
+	forget_letters(&q->letters, end);
 	q->top = end;
 	queue_rescan(q);
 }

@@ -27,6 +27,7 @@
 #ifndef TOPICFS_GROUPS_QUEUE_H
 #define TOPICFS_GROUPS_QUEUE_H
 
+#include "daemon/coordinators/core/redrive_marks.h"
 #include "lib/base/buf.h"
 #include "lib/base/list.h"
 
@@ -43,6 +44,10 @@
 #define QUEUE_POISON_CNT 3U
 /* While a partition's reasons take more memory, only a record's last failure keeps a new one. */
 #define QUEUE_REASONS_MAX (4U << 20)
+/* A partition remembers this many runs of dead letters, and stores the last QUEUE_LETTERS_STORED.
+ */
+#define QUEUE_LETTERS_MAX 4096U
+#define QUEUE_LETTERS_STORED 32U
 
 struct queue_settings {
 	bool is_ordered;	/* order=key */
@@ -147,6 +152,8 @@ struct queue {
 	uint32_t backoff_cnt; /* its items that have an entry */
 	struct queue_keys keys;
 	struct list leases, dead;
+	bool has_lost_letters;	     /* `letters` has shrunk since it was stored */
+	struct marks letters;	     /* the offsets of the last dead letters */
 	struct queue_chunk **chunks; /* owned; in offset order */
 	uint32_t chunk_cnt, chunk_cap;
 	struct list changed; /* the chunks that differ from their stored versions */
@@ -271,6 +278,8 @@ int64_t queue_deadline(const struct queue *q, struct queue_time now);
 /* Returns a dead record, or NULL. The dead records take turns. */
 const struct queue_entry *queue_next_dead(struct queue *q);
 bool queue_is_dead(const struct queue *q, int64_t off);
+/* Whether the record is known to be done because it has become a dead letter. */
+bool queue_is_letter(const struct queue *q, int64_t off);
 /* The record's dead letter is stored or, unless is_stored, the record no longer exists. Does
  * nothing if the record is not dead. */
 void queue_on_letter(struct queue *q, int64_t off, bool is_stored);

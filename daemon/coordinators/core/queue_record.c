@@ -287,7 +287,7 @@ void queue_on_stored(struct queue *q)
 		list_remove(pos);
 	}
 	q->removed.len = 0;
-	q->has_moved = false;
+	q->has_moved = q->has_lost_letters = false;
 }
 
 int queue_fit_chunk(int64_t base, const void *data, size_t len, int64_t end, struct buf *out)
@@ -312,22 +312,41 @@ int queue_fit_chunk(int64_t base, const void *data, size_t len, int64_t end, str
 	return r ? r : buf_err(out);
 }
 
-/* ---- The number of dead letters ---- */
+/* ---- The dead letters ---- */
 
-void queue_letters_encode(uint64_t cnt, struct buf *out)
+void queue_letters_encode(uint64_t cnt, const struct marks *offsets, struct buf *out)
 {
 	buf_put_u8(out, VERSION);
 	buf_put_le64(out, cnt);
+	for (uint32_t i = offsets->cnt - MIN(offsets->cnt, QUEUE_LETTERS_STORED); i < offsets->cnt;
+	     i++) {
+		buf_put_le64(out, (uint64_t)offsets->v[i].from);
+		buf_put_le64(out, (uint64_t)offsets->v[i].to);
+	}
 }
 
-int queue_letters_decode(const void *data, size_t len, uint64_t *ret)
+int queue_letters_decode(const void *data, size_t len, uint64_t *ret_cnt, struct marks *offsets)
 {
+	struct marks found = {};
 	struct cursor c;
 	int r = begin_value(&c, data, len);
+	const uint64_t cnt = cur_get_le64(&c);
 
-	if (r || cur_left(&c) != sizeof(*ret))
-		return r ? r : -EBADMSG;
-	*ret = cur_get_le64(&c);
+	for (int64_t last = -1; !r && !c.err && cur_left(&c);) {
+		const int64_t from = (int64_t)cur_get_le64(&c), to = (int64_t)cur_get_le64(&c);
+
+		r = from <= last || to <= from || found.cnt == QUEUE_LETTERS_STORED
+			    ? -EBADMSG
+			    : marks_add(&found, from, to);
+		last = to;
+	}
+	if (r || c.err) {
+		marks_fini(&found);
+		return r ?: -EBADMSG;
+	}
+	marks_fini(offsets);
+	*offsets = found;
+	*ret_cnt = cnt;
 	return 0;
 }
 

@@ -31,10 +31,12 @@ void queue_on_stored(struct queue *q);
 MUST_CHECK int queue_fit_chunk(int64_t base, const void *data, size_t len, int64_t end,
 			       struct buf *out);
 
-/* ---- The number of dead letters of a partition ---- */
+/* ---- The dead letters of a partition ---- */
 
-void queue_letters_encode(uint64_t cnt, struct buf *out);
-MUST_CHECK int queue_letters_decode(const void *data, size_t len, uint64_t *ret);
+/* `offsets` may be empty. The decoder replaces them, and can also fail with -ENOMEM. */
+void queue_letters_encode(uint64_t cnt, const struct marks *offsets, struct buf *out);
+MUST_CHECK int queue_letters_decode(const void *data, size_t len, uint64_t *ret_cnt,
+				    struct marks *offsets);
 
 /* ---- The head of a queue ---- */
 

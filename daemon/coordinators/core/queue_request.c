@@ -5,7 +5,8 @@
 #include <stdlib.h>
 
 #define ACK_FORM                                                                                   \
-	"accept|release|renew|reject TOPIC PARTITION OFFSET[..END] [lease=TOKEN|holder=NAME] "     \
+	"accept|release|return|renew|reject TOPIC PARTITION OFFSET[..END] "                        \
+	"[lease=TOKEN|holder=NAME] "                                                               \
 	"[delay.ms=N] [reason=TEXT]"
 #define RECEIVE_FORM                                                                               \
 	"topic=TOPIC [partitions=N,...] [records=N] [bytes=N] [lease.ms=N] [holder=NAME] "         \
@@ -160,9 +161,6 @@ int ack_line_next(struct request_lines *l, struct ack_line *ret, char *ret_sente
 	a.verb = (enum ack_verb)verb;
 	rest = line;
 	word = take_word(&rest);
-	/* Only the delivery count refutes the outdated claim of a stream, so it must not fall. */
-	if (a.verb == ACK_RETURN && !is_word(&word, "holder", &value))
-		return refuse(ret_sentence, l->line, "expected return holder=NAME");
 	r = (a.verb == ACK_RELEASE || a.verb == ACK_RETURN) && is_word(&word, "holder", &value)
 		    ? 0
 		    : take_records(&line, l->line, &a, ret_sentence);

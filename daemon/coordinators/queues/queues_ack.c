@@ -135,7 +135,7 @@ static bool is_repeated(const struct acks *a, int64_t off)
 	if (!a->part)
 		return false;
 	if (a->line.verb == ACK_ACCEPT)
-		return queue_is_done(&a->part->q, off);
+		return queue_is_done(&a->part->q, off) && !queue_is_letter(&a->part->q, off);
 	return a->line.verb == ACK_REJECT && queue_is_dead(&a->part->q, off);
 }
 
@@ -145,6 +145,9 @@ static int refuse_stale(const struct acks *a, int64_t off)
 	const char *who = l->token ? "with this token" : *l->holder ? "to this holder" : NULL;
 
 	a->q->c->fenced++;
+	if (a->part && (queue_is_letter(&a->part->q, off) || queue_is_dead(&a->part->q, off)))
+		return why_fail(a->why, -ESTALE, "line %u: %.128s %u %lld has become a dead letter",
+				a->lines.line, l->topic, l->partition, (long long)off);
 	snprintf(
 		a->why->text, sizeof(a->why->text), "line %u: %.128s %u %lld is not leased %s",
 		a->lines.line, l->topic, l->partition, (long long)off,
@@ -221,6 +224,19 @@ static int check_release(struct acks *a)
 	return r;
 }
 
+/* Only the delivery count refutes the outdated claim of a mount's stream, so it must not fall. */
+static int check_return(struct acks *a)
+{
+	for (int64_t off = a->line.from; off < a->line.to; off++)
+		if (!find_lease(a, off)->holder->name)
+			return why_fail(
+				a->why, -EINVAL,
+				"line %u: return needs a lease from take=, receive or a thin "
+				"client; use release",
+				a->lines.line);
+	return 0;
+}
+
 static int check_line(struct acks *a)
 {
 	const struct ack_line *l = &a->line;
@@ -233,6 +249,8 @@ static int check_line(struct acks *a)
 			return refuse_stale(a, off);
 	if (l->verb == ACK_RELEASE && l->delay_ms > 0)
 		return check_release(a);
+	if (l->verb == ACK_RETURN)
+		return check_return(a);
 	return l->verb == ACK_REJECT ? check_reject(a) : 0;
 }
 
@@ -257,7 +275,7 @@ static void apply_line(struct acks *a)
 		LIST_FOREACH(pos, &a->holder->leases)
 			queue_explain(LIST_ENTRY(pos, struct queue_entry, of_holder), reason.text,
 				      reason.len);
-	if (l->verb == ACK_RETURN && a->holder)
+	if (l->verb == ACK_RETURN && !*l->topic && a->holder)
 		holder_return(a->holder, 0, UINT64_MAX);
 	else if (!*l->topic && a->holder)
 		holder_release(a->q->c, a->holder, l->delay_ms);
@@ -270,6 +288,8 @@ static void apply_line(struct acks *a)
 			worker_accept(a->q, e);
 		else if (e && l->verb == ACK_RELEASE)
 			queue_release(e, l->delay_ms, now.wall_ms);
+		else if (e && l->verb == ACK_RETURN)
+			queue_return(e);
 		else if (e && l->verb == ACK_RENEW)
 			queue_renew(e, l->delay_ms, now.mono_ms);
 		else if (e)

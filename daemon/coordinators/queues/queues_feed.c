@@ -282,7 +282,7 @@ void worker_wake(const struct be_worker *w)
 
 uint32_t worker_limit(const struct be_worker *w)
 {
-	int64_t limit = MAX(w->queue->g->be.max_poll_records, 1);
+	int64_t limit = w->request.records ?: MAX(w->queue->g->be.max_poll_records, 1);
 
 	if (!w->member)
 		return (uint32_t)w->request.records;
@@ -294,7 +294,8 @@ struct coord_part *worker_next_part(const struct be_worker *w)
 	LIST_FOREACH(pos, &w->feed->ready) {
 		struct coord_part *part = LIST_ENTRY(pos, struct coord_part, of_ready);
 
-		if (receive_request_wants(&w->request, part->p->number))
+		if (receive_request_wants(&w->request, part->p->number) &&
+		    (!part->q.ready.cnt || worker_covers(w, part->p->number, part->q.ready.v->off)))
 			return part;
 	}
 	return NULL;

@@ -167,8 +167,10 @@ struct be_worker {
 	struct identity who; /* owned */
 	uint32_t node;
 	int32_t opened_tgid, last_tgid;
-	int64_t opened_ms;		     /* monotonic */
-	struct receive_request request;	     /* a stream has only the topic */
+	int64_t opened_ms;		/* monotonic */
+	struct receive_request request; /* a stream has only the topic and `records` */
+	const int64_t *ends;		/* see be_queue_limit() */
+	uint32_t end_cnt;
 	struct queue_holder leases;	     /* of a stream */
 	char roaming_name[ROAMING_NAME_LEN]; /* the holder of a roaming stream; otherwise empty */
 	bool polls, awaits_scan;
@@ -222,6 +224,13 @@ static inline uint32_t qpart_ready_max(const struct coord_part *part)
 static inline bool feed_is_settled(const struct coord_feed *f)
 {
 	return list_is_empty(&f->todo) && !f->loading_cnt;
+}
+
+/* Whether the record is within the limit of be_queue_limit(). */
+static inline bool worker_covers(const struct be_worker *w, uint32_t partition, int64_t off)
+{
+	return !w->ends ||
+	       (partition < w->end_cnt && (w->ends[partition] < 0 || off < w->ends[partition]));
 }
 
 /* Accepts a leased record, and notes the progress. */

@@ -104,6 +104,11 @@ static void put_start(struct writer *w, const struct coord_part *part)
 	buf_put(w->offsets, &o, sizeof(o));
 }
 
+static bool stores_offsets(const struct writer *w)
+{
+	return metadata_version(host_metadata(w->g->c->host)) >= SINCE_LETTER_OFFSETS;
+}
+
 static void put_chunks(struct writer *w, const struct coord_part *part)
 {
 	struct group_key k = key_of(w->g, GROUP_KEY_CHUNK, part->p);
@@ -111,11 +116,13 @@ static void put_chunks(struct writer *w, const struct coord_part *part)
 
 	while (queue_next_change(&part->q, &it, w->bytes, &k.base))
 		end_record(w, &k);
-	if (part->q.letter_cnt == part->stored_letter_cnt)
+	if (part->q.letter_cnt == part->stored_letter_cnt && !part->q.has_lost_letters)
 		return;
 	k = key_of(w->g, GROUP_KEY_LETTERS, part->p);
 	if (part->q.letter_cnt)
-		queue_letters_encode(part->q.letter_cnt, w->bytes);
+		queue_letters_encode(part->q.letter_cnt,
+				     stores_offsets(w) ? &part->q.letters : &(struct marks){},
+				     w->bytes);
 	end_record(w, &k);
 }
 
@@ -294,9 +301,10 @@ int queue_load_record(struct coordinator *c, struct coord_queue *q, struct be_pa
 	part = feed_get(q, t)->parts[k->partition];
 	if (k->type == GROUP_KEY_CHUNK)
 		return queue_load(&part->q, k->base, is_null ? NULL : rec->value, rec->value_len);
-	part->q.letter_cnt = 0;
+	part->q.letter_cnt = part->q.letters.cnt = 0;
 	if (!is_null)
-		r = queue_letters_decode(rec->value, rec->value_len, &part->q.letter_cnt);
+		r = queue_letters_decode(rec->value, rec->value_len, &part->q.letter_cnt,
+					 &part->q.letters);
 	part->stored_letter_cnt = part->q.letter_cnt;
 	return r;
 }

@@ -6,7 +6,7 @@
 
 #include "lib/base/assert.h"
 #include "lib/base/hash.h"
-#include "lib/record/json_time.h"
+#include "lib/record/deliver_at.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -15,7 +15,6 @@
 #define SCAN_RECORDS_MAX 16384
 /* Visiting a partition costs as much as scanning this many records. */
 #define SCAN_VISIT_COST 16
-#define DELIVER_AT "deliver-at"
 
 /* ---- Failed reads ---- */
 
@@ -228,48 +227,16 @@ static bool find_start(struct coord_part *part)
 
 /* ---- Records ---- */
 
-/* Returns the last deliver-at header, with a NULL text if there is none. */
-static struct word find_header(const struct record *rec)
-{
-	struct word found = { 0 };
-	struct cursor cur;
-
-	cur_init(&cur, rec->headers, rec->headers_len);
-	while (cur_left(&cur)) {
-		const uint8_t *name, *value;
-		uint32_t name_len, value_len;
-
-		if (record_header_next(&cur, &name, &name_len, &value, &value_len))
-			break;
-		if (word_is((struct word){ (const char *)name, name_len }, DELIVER_AT))
-			found = value_len && value_len != RECORD_NULL
-					? (struct word){ (const char *)value, value_len }
-					: word_of("");
-	}
-	return found;
-}
-
-/* The record's deliver-at time, or 0. A record with an invalid time is due at once. Holding it back
- * would hide it forever, and rejecting it would let a faulty producer flood the dead letters. */
 static int64_t due_of(struct coord_part *part, const struct record *rec)
 {
-	struct word text = find_header(rec);
-	char why[JSON_TIME_WHY_LEN] = "";
-	bool is_number = false;
-	int64_t ms = 0;
+	char why[JSON_TIME_WHY_LEN];
+	const int64_t ms = deliver_at_ms(rec, why);
 
-	if (!text.text)
-		return 0;
-	if (!json_time_get(text.text, text.len, &ms, &is_number, why)) {
-		if (!is_number || !json_time_unit(ms))
-			return ms;
-		snprintf(why, sizeof(why), "seems to be in %s, not in milliseconds",
-			 json_time_unit(ms));
-	}
-	queue_note(part->feed->queue, NOTE_HEADER, -EINVAL,
-		   "%s %u %lld is delivered at once, because its " DELIVER_AT " header %s",
-		   part->p->topic->name, part->p->number, (long long)rec->offset, why);
-	return 0;
+	if (*why)
+		queue_note(part->feed->queue, NOTE_HEADER, -EINVAL,
+			   "%s %u %lld is delivered at once, because its " DELIVER_AT " header %s",
+			   part->p->topic->name, part->p->number, (long long)rec->offset, why);
+	return ms;
 }
 
 void queue_note_long_delay(struct coord_queue *q, const struct be_partition *p, int64_t off)

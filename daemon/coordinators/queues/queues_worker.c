@@ -292,6 +292,13 @@ int be_queue_request(struct host *host, struct be_group *g, const char *text, si
 
 /* ---- Reading ---- */
 
+void be_queue_limit(struct be_worker *w, const int64_t *ends, uint32_t end_cnt, uint32_t record_cnt)
+{
+	w->ends = ends;
+	w->end_cnt = end_cnt;
+	w->request.records = record_cnt;
+}
+
 void be_queue_on_read(struct host *host, struct be_worker *w, int32_t tgid, uint64_t pos)
 {
 	w->member->last_tgid = tgid;
@@ -370,7 +377,8 @@ static int take_from(struct taking *k, struct coord_part *part)
 	int r = 0;
 
 	while (!r && k->cnt < k->limit && !part_cursor_is_loading(&part->get) &&
-	       queue_peek(&part->q, &off, &d.deliveries)) {
+	       queue_peek(&part->q, &off, &d.deliveries) &&
+	       worker_covers(k->w, part->p->number, off)) {
 		struct part_reading got;
 		struct queue_entry *e;
 

@@ -48,6 +48,11 @@ int be_queue_request(struct host *host, struct be_group *g, const char *text, si
 		     struct be_receive *ret, struct be_why *why);
 void be_queue_close(struct be_worker *w, enum be_close how);
 
+/* Limits a stream to the records before ends[PARTITION], unless `ends` is NULL. It borrows the
+ * array, in which a negative value is no limit. A read leases up to record_cnt records, or with 0
+ * the group's max.poll.records. */
+void be_queue_limit(struct be_worker *w, const int64_t *ends, uint32_t end_cnt,
+		    uint32_t record_cnt);
 /* Process `tgid` starts to read a stream at this position. */
 void be_queue_on_read(struct host *host, struct be_worker *w, int32_t tgid, uint64_t pos);
 /* Returns the stream's records that end after this position to the queue. */

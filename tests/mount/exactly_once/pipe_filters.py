@@ -115,6 +115,24 @@ def bad_records():
     assert_eq(6, len(letters("bad")))
 
 
+def stalled_partition():
+    """Too many bad records in a row stop only their own partition."""
+    prepare("row", b"bad\n" * 4 + b"1\n")
+    configure("row", "num.partitions=2")
+    append("row/1", b"bad\n2\n")
+    options = ("--dead-letters", "--attempts", "1", "--max-failures")
+    assert "stopped at row 1 0" in pipe("row", ["false"], *options, "3", status=1)
+    assert not os.path.exists(topic("row.dlq"))
+    for out in b"2\n", b"2\n3\n":
+        said = pipe("row", NO_BAD, *options, "3", status=1)
+        assert re.search("stopped at row 0 0;.*higher --max-failures", said), said
+        assert_eq(out, read("row-out/0"))
+        append("row/1", b"3\n")
+    pipe("row", NO_BAD, *options, "5")
+    assert_eq(([b"1", b"2", b"3", b"3"], 5),
+              (sorted(read("row-out/0").split()), len(letters("row"))))
+
+
 def rejected_output():
     os.mkdir(MNT + "/schemas/number")
     with open(MNT + "/schemas/number/1.json", "w", encoding="ascii") as schema:
@@ -271,7 +289,8 @@ with Broker("--set", "transaction.buffer.bytes=1000000",
             "--set", "transaction.max.timeout.ms=30000") as running:
     for test in (refusals, odd_records, large_batches, bad_records, rejected_output, slow_command,
                  partition_moves_during_a_run, incomplete_runs, work_once, unread_input,
-                 group_names, instances_create_a_group_together, input_recreated_during_a_run):
+                 group_names, instances_create_a_group_together, input_recreated_during_a_run,
+                 stalled_partition):
         test()
     assert_eq([], [name for name in os.listdir(MNT + "/transactions") if "returned" not in name])
     stops_while_the_broker_hangs(running)

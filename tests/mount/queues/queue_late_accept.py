@@ -38,6 +38,27 @@ def check_refused() -> None:
     assert_eq({"available": 3}, depth("q"))
 
 
+def check_dead_letter() -> None:
+    make_queue("last", "max.deliveries=1")
+    (dead,) = expired("last")
+    with Worker("last", request="") as w:
+        done = w.take("b")
+    ack("last", "return", done)
+    with Worker("last", request="") as w:
+        done = w.take("b")
+    wait_until(lambda: "dead_lettered" in depth("last"))
+    for _ in range(2):
+        assert_errno("ESTALE", ack, "last", "accept", dead)
+        ack("last", "accept", done)
+        broker.restart()
+    put("last/seek", "t earliest\n")
+    with Worker("last") as w:
+        again = w.take("a")
+        assert_errno("EINVAL", ack, "last", "return", again)
+        for _ in range(2):
+            ack("last", "accept", again)
+
+
 def check_work(name: str, condition, *options: str, lease: str) -> None:
     """Runs one job, which ends when the condition holds for the queue's totals."""
     make_queue(name, "lease.ms=" + lease)
@@ -62,7 +83,7 @@ def run_manual_example() -> None:
     assert_eq((1, {}), (committed("workers", "jobs"), depth("workers")))
 
 
-with Broker(), Child(run_manual_example) as example:
+with Broker() as broker, Child(run_manual_example) as example:
     make_topic("t")
     append("t/0", b"a\nb\nc\n")
     check_accepted("ready")
@@ -73,3 +94,4 @@ with Broker(), Child(run_manual_example) as example:
     check_work("late", lambda queue: queue["leased"] == 0, lease="50ms")
     check_work("renewed", lambda queue: queue["lease_age_ms"] > 5000, "--renew", lease="4500ms")
     example.result(30)
+    check_dead_letter()

@@ -99,7 +99,7 @@ with Broker() as broker:
     make_group("q", "mode=queue", "redelivery.backoff.ms=0", "commit=on-read")
     make_group("many", "mode=queue", "max.poll.records=2")
     refused(1, "max.poll.records", "--mount", MNT, "many", "jobs", "--", "true")
-    refused(1, "mode=queue", "--mount", MNT, "missing", "jobs", "--", "true")
+    refused(1, "mode=queue", "--mount", MNT, "--renew", "missing", "jobs", "--", "true")
     refused(1, "topic missing does not exist", "--mount", MNT, "q", "missing", "--", "true")
     refused(2, "expected GROUP TOPIC -- COMMAND", "--mount", MNT, "q", "jobs", "ls", "-l")
     refused(2, "--jobs takes", "--mount", MNT, "--jobs", "0", "q", "jobs", "--", "true")

@@ -103,7 +103,7 @@ static void test_the_other_records_have_their_bytes(void **state)
 	assert_memory_equal(key, "\3\6", 2);
 	assert_memory_equal(key + 34, "\5\0\0\0\0\2\0\0\0\0\0\0", 12);
 	queue_head_encode(&(struct queue_head){ 9, 1, (const uint8_t *)"\3\0\0\0" }, &out);
-	queue_letters_encode(4, &out);
+	queue_letters_encode(4, &(struct marks){}, &out);
 	assert_int_equal(out.len, 22);
 	assert_memory_equal(out.data, "\1\11\0\0\0\0\0\0\0\3\0\0\0\1\4\0\0\0\0\0\0\0", 22);
 	buf_reset(&out);
