@@ -38,6 +38,17 @@ bool key_times_add(struct key_times *k, struct key_mark mark)
 	return true;
 }
 
+void key_times_delay(struct key_times *k, int64_t now_ms, int64_t max_ms)
+{
+	for (struct key_mark *m = k->marks; k->served_ms && m < k->marks + k->cnt; m++) {
+		const int64_t ms =
+			MAX(MIN(now_ms - MAX(k->served_ms, m->time_ms), max_ms - m->delay_ms), 0);
+
+		m->time_ms += ms;
+		m->delay_ms += ms;
+	}
+}
+
 const struct key_mark *key_times_due(struct key_times *k, int64_t due_ms, int64_t *ret_next_ms)
 {
 	uint32_t cnt = k->cnt;
@@ -49,6 +60,12 @@ const struct key_mark *key_times_due(struct key_times *k, int64_t due_ms, int64_
 		return NULL;
 	drop(k, 0, cnt - 1);
 	return k->marks;
+}
+
+static void put_checksum(struct buf *out)
+{
+	if (!buf_err(out))
+		buf_put_le64(out, hash_xxh3(out->data, out->len));
 }
 
 void key_times_encode(const struct key_times *k, struct buf *out)
@@ -64,8 +81,32 @@ void key_times_encode(const struct key_times *k, struct buf *out)
 		buf_put_le64(out, (uint64_t)m->time_ms);
 		buf_put_le32(out, (uint32_t)m->epoch);
 	}
-	if (!buf_err(out))
-		buf_put_le64(out, hash_xxh3(out->data, out->len));
+	put_checksum(out);
+	if (!k->served_ms)
+		return;
+	buf_put_le64(out, (uint64_t)k->served_ms);
+	for (uint32_t i = 0; i < k->cnt; i++)
+		buf_put_le64(out, (uint64_t)k->marks[i].delay_ms);
+	put_checksum(out);
+}
+
+static void get_delays(struct cursor *c, struct key_times *k)
+{
+	uint64_t checksum;
+	bool is_valid;
+
+	k->served_ms = (int64_t)cur_get_le64(c);
+	is_valid = k->served_ms > 0;
+	for (uint32_t i = 0; i < k->cnt; i++) {
+		k->marks[i].delay_ms = (int64_t)cur_get_le64(c);
+		is_valid &= k->marks[i].delay_ms >= 0;
+	}
+	checksum = hash_xxh3(c->data, c->pos);
+	if (cur_get_le64(c) == checksum && !c->err && is_valid)
+		return;
+	k->served_ms = 0;
+	for (uint32_t i = 0; i < k->cnt; i++)
+		k->marks[i].delay_ms = 0;
 }
 
 int key_times_decode(const void *data, size_t len, struct key_times *ret)
@@ -91,5 +132,8 @@ int key_times_decode(const void *data, size_t len, struct key_times *ret)
 			return -EBADMSG;
 	}
 	checksum = hash_xxh3(data, c.pos);
-	return cur_get_le64(&c) == checksum ? c.err : -EBADMSG;
+	if (cur_get_le64(&c) != checksum || c.err)
+		return -EBADMSG;
+	get_delays(&c, ret);
+	return 0;
 }

@@ -8,6 +8,11 @@
  *
  * Every replica scans, so that a new leader continues at once. Only the leader appends. It checks
  * the key's newest record and appends in the same step, like a conditional append by key.
+ *
+ * No writer can refresh a key while the partition has no leader. While records wait for the scan, a
+ * replica therefore checks periodically that the partition accepts records. A gap between two such
+ * checks is an outage, and makes the marks younger. That includes the time in which the replica
+ * itself was down, because it cannot know better.
  */
 #include "replication/part_expiry.h"
 
@@ -28,13 +33,16 @@
 #define MARK_MIN_MS 250
 /* How often a replica checks whether it may append the tombstone that it waits for. */
 #define RETRY_MS 1000
+/* The longest interval between two checks for an outage, and the lateness that is not one. */
+#define WATCH_MAX_MS 1000
+#define WATCH_SLACK_MS 250
 /* The wall clock can jump while a timer waits. */
 #define SLEEP_MAX_MS 60000
 
 struct part_expiry {
 	struct be_partition *part;
 	struct part_cursor cursor;
-	struct timer mark, scan;
+	struct timer mark, scan, watch;
 	int64_t ttl_ms;
 	bool is_loaded, is_dirty;
 	bool awaits_commit; /* of a record that this leader has appended */
@@ -62,9 +70,56 @@ static void arm(struct part_expiry *e, struct timer *t, int64_t delay_ms)
 	timer_arm_by(timers, t, timers->now_ms + delay_ms);
 }
 
+static int64_t mark_interval_ms(const struct part_expiry *e)
+{
+	return MAX(e->ttl_ms / (KEY_MARKS_MAX / 2), MARK_MIN_MS);
+}
+
 static void mark_later(struct part_expiry *e)
 {
-	arm(e, &e->mark, MAX(e->ttl_ms / (KEY_MARKS_MAX / 2), MARK_MIN_MS));
+	arm(e, &e->mark, mark_interval_ms(e));
+}
+
+/* ---- Outages ---- */
+
+/* The metadata names a dead leader until the election, so a follower also needs a connection. */
+static bool is_served(struct be_partition *p)
+{
+	const struct parts *all = p->topic->all;
+	struct be_why why;
+
+	if (p->replica &&
+	    (part_state(p) != PART_ONLINE ||
+	     !(part_is_led(p) || all->events.is_reachable(all->events.ctx, part_leader(p)))))
+		return false;
+	return !part_check(p, &why);
+}
+
+/* Returns whether the partition accepts records. If so, the marks have all outages so far. */
+static bool watch(struct part_expiry *e)
+{
+	const struct parts *all = all_of(e);
+	const int64_t now_ms = all->events.now_ms(all->events.ctx);
+	const int64_t interval_ms = MIN(mark_interval_ms(e), WATCH_MAX_MS);
+	struct key_times *k = &e->times;
+	const bool is_up = is_served(e->part);
+
+	if (!k->cnt || k->marks[k->cnt - 1].end <= k->scanned)
+		return is_up;
+	arm(e, &e->watch, interval_ms);
+	if (!is_up)
+		return false;
+	if (now_ms - k->served_ms > interval_ms + WATCH_SLACK_MS)
+		key_times_delay(k, now_ms, e->ttl_ms);
+	k->served_ms = now_ms;
+	e->is_dirty = true;
+	mark_later(e);
+	return true;
+}
+
+static void on_watch_due(struct timer *t)
+{
+	watch(CONTAINER_OF(t, struct part_expiry, watch));
 }
 
 /* ---- Marks ---- */
@@ -129,6 +184,7 @@ static void take_mark(struct timer *t)
 	r = plog_epoch_before(log, mark.end, &mark.epoch);
 	if (!r && mark.end > log->start_offset)
 		e->is_dirty |= key_times_add(&e->times, mark);
+	watch(e);
 	if (e->is_dirty)
 		e->is_dirty = save(e);
 	part_may_block(all, was);
@@ -299,7 +355,8 @@ static void scan(struct part_expiry *e)
 		arm(e, &e->scan, 1);
 		return;
 	}
-	if (p->far || p->must_resume || key_log_check(p) || store_steady_ms(all->store) <= 0) {
+	if (p->far || p->must_resume || key_log_check(p) || store_steady_ms(all->store) <= 0 ||
+	    !watch(e)) {
 		arm(e, &e->scan, RETRY_MS);
 		return;
 	}
@@ -347,6 +404,7 @@ void part_expiry_wake(struct be_partition *p)
 		e->part = p;
 		e->mark.fire = take_mark;
 		e->scan.fire = on_scan_due;
+		e->watch.fire = on_watch_due;
 		part_cursor_init(&e->cursor, CURSOR_PASSES_DAMAGE, on_cursor);
 	}
 	if (e->ttl_ms != ttl_ms)
@@ -366,6 +424,7 @@ void part_expiry_free(struct be_partition *p)
 	part_cursor_cancel(&e->cursor);
 	timer_cancel(&e->mark);
 	timer_cancel(&e->scan);
+	timer_cancel(&e->watch);
 	free(e);
 	p->expiry = NULL;
 }

@@ -91,30 +91,66 @@ static void many_keys_expire_once(struct program *p)
 	MUST(p, end(p) == 2500);
 }
 
-static void a_restart_keeps_the_age(struct program *p)
+/* Returns how long the partition was without a leader, at most. */
+static int64_t restart_all(struct program *p, int64_t down_us)
+{
+	const int64_t began_us = p->c->fleet.now_us;
+
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		simcluster_kill(p->c, i, false);
+	program_sleep(p, down_us);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		simcluster_start(p->c, i);
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		UNTIL(p, p->c->fleet.v[i].is_mounted);
+	UNTIL(p, leader(p) < p->c->cnt);
+	script_put(p, TOPIC "/0", "served\n");
+	return p->c->fleet.now_us - began_us;
+}
+
+static void an_outage_does_not_count(struct program *p)
+{
+	const int64_t began_us = p->c->fleet.now_us;
+	int64_t outage_us;
+
+	script_put(p, TOPIC "/keys/k/all", "v\n");
+	sleep_until(p, began_us + TTL_US / 4);
+	outage_us = restart_all(p, TTL_US / 2);
+	sleep_until(p, began_us + TTL_US + TTL_US / 2);
+	MUST(p, has_value(p, "k"));
+	sleep_until(p, began_us + TTL_US + outage_us + LATE_US);
+	MUST(p, !has_value(p, "k"));
+}
+
+static void outages_add_at_most_one_ttl(struct program *p)
 {
 	const int64_t began_us = p->c->fleet.now_us;
 
 	script_put(p, TOPIC "/keys/k/all", "v\n");
-	sleep_until(p, began_us + TTL_US / 2);
-	for (unsigned i = 0; i < p->c->cnt; i++)
-		rules_restart(p, i, false);
-	sleep_until(p, began_us + TTL_US);
-	MUST(p, end(p) == 1);
-	sleep_until(p, began_us + TTL_US + LATE_US);
-	MUST(p, end(p) == 2);
+	for (unsigned i = 0; i < 2; i++) {
+		program_sleep(p, TTL_US / 8);
+		restart_all(p, TTL_US * 3 / 4);
+	}
+	sleep_until(p, began_us + 2 * TTL_US);
+	MUST(p, has_value(p, "k"));
+	sleep_until(p, began_us + 2 * TTL_US + LATE_US);
+	MUST(p, !has_value(p, "k"));
 }
 
 static void a_failover_keeps_the_age(struct program *p)
 {
 	const int64_t began_us = p->c->fleet.now_us;
+	const unsigned old = leader(p);
+	int64_t outage_us;
 
 	script_put(p, TOPIC "/keys/k/all", "v\n");
 	sleep_until(p, began_us + TTL_US / 2);
-	simcluster_kill(p->c, leader(p), true);
-	sleep_until(p, began_us + TTL_US);
+	simcluster_kill(p->c, old, true);
+	UNTIL(p, leader(p) != old && leader(p) < p->c->cnt);
+	outage_us = p->c->fleet.now_us - began_us - TTL_US / 2;
+	sleep_until(p, began_us + TTL_US + MAX(outage_us - 500000, 0));
 	MUST(p, end(p) == 1);
-	sleep_until(p, began_us + TTL_US + LATE_US);
+	sleep_until(p, began_us + TTL_US + outage_us + LATE_US);
 	MUST(p, end(p) == 2);
 }
 
@@ -178,15 +214,11 @@ static void the_setting_needs_an_index(struct program *p)
 }
 
 static const struct script all[] = {
-	RULE(only_silent_keys_expire, 1),
-	RULE(only_silent_keys_expire, 3),
-	RULE(many_keys_expire_once, 1),
-	RULE(many_keys_expire_once, 3),
-	RULE(a_restart_keeps_the_age, 1),
-	RULE(a_restart_keeps_the_age, 3),
-	RULE(a_failover_keeps_the_age, 3),
-	RULE(an_uncommitted_value_stays, 3),
-	RULE(a_deposed_leader_removes_nothing, 3),
+	RULE(only_silent_keys_expire, 1),     RULE(only_silent_keys_expire, 3),
+	RULE(many_keys_expire_once, 1),	      RULE(many_keys_expire_once, 3),
+	RULE(an_outage_does_not_count, 1),    RULE(an_outage_does_not_count, 3),
+	RULE(outages_add_at_most_one_ttl, 1), RULE(a_failover_keeps_the_age, 3),
+	RULE(an_uncommitted_value_stays, 3),  RULE(a_deposed_leader_removes_nothing, 3),
 	RULE(the_setting_needs_an_index, 1),
 };
 
