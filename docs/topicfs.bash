@@ -59,7 +59,7 @@ _topicfs()
 	rescue) options='--yes --from --ignore-bucket --config --set --help' ;;
 	restore) options='--from --data --list --snapshot --copy --drop-damaged --keep-damaged --take-over --remove --yes --config --set --help' ;;
 	verify) options='--snapshot --config --set --help' ;;
-	work) options='--mount --data --socket --jobs --renew --once --help' ;;
+	work) options='--mount --data --socket --jobs --renew --once --batch --format --attempts --allow-unread --dead-letters --max-failures --help' ;;
 	pipe) options='--mount --data --socket --format --once --batch --attempts --allow-unread --dead-letters --max-failures --help' ;;
 	sandbox) options='--config --set --log-level --anonymous --no-mount --help' ;;
 	health) options='--timeout --print-ok --help' ;;
