@@ -170,11 +170,41 @@ static const char **add_option(const char **arg, const char *name, const char *v
 	return arg + 2;
 }
 
-static const char **add_listeners(const char **arg, const struct broker_options *o)
+/* A gateway with TLS and logins on the broker's own address follows the broker to the wildcard
+ * address; see listen_behind_nat(). The result may borrow `room`. */
+static const char *local_address(const struct broker_options *o, const char *value,
+				 char room[ADDRESS_TEXT_MAX])
+{
+	struct address a, any, own;
+
+	if (!o->tls_cert || !(o->tokens || o->has_users) || address_parse(value, &a) ||
+	    address_parse(o->listen, &own))
+		return value;
+	own.v4.sin_port = a.v4.sin_port;
+	if (!address_is_equal(&a, &own) || !address_is_public(&a) || address_is_local(&a))
+		return value;
+	any = address_wildcard(&a);
+	address_print(&any, room);
+	return room;
+}
+
+/* Lets the HTTP gateway check a renewed certificate for the same name as the Kafka gateway. */
+static int pass_advertised(const struct broker_options *o)
+{
+	for (const char *const *value = o->advertise; *value; value++)
+		if (!strchr(*value, '='))
+			return setenv(LISTENERS_ADVERTISED_ENV, *value, 1);
+	return 0;
+}
+
+static const char **add_listeners(const char **arg, const struct broker_options *o,
+				  char room[ADDRESS_TEXT_MAX])
 {
 	const char *values[LISTENERS_MAX + 1];
 
 	get_listen_values(o, values);
+	if (*values && *o->advertise)
+		*values = local_address(o, *values, room);
 	for (const char *const *value = values; *value; value++)
 		arg = add_option(arg, "--listen", *value);
 	for (const char *const *value = o->advertise; *value; value++)
@@ -186,7 +216,7 @@ static const char **add_listeners(const char **arg, const struct broker_options 
 static void exec_gateway(const struct broker_options *o, const struct gateway_process *g)
 {
 	const char *argv[28 + 4 * LISTENERS_MAX] = { g->name }, **arg = argv + 1;
-	char budget[24];
+	char budget[24], room[ADDRESS_TEXT_MAX];
 	sigset_t none;
 
 	/* A mount has the tunnel even if the broker could not create its socket. */
@@ -209,11 +239,12 @@ static void exec_gateway(const struct broker_options *o, const struct gateway_pr
 	if (o->is_anonymous)
 		*arg++ = "--anonymous";
 	if (!strcmp(g->name, "kafka"))
-		*add_listeners(arg, o) = "--direct";
+		*add_listeners(arg, o, room) = "--direct";
 	else if (strcmp(g->address, "default") != 0)
-		add_option(arg, "--listen", g->address);
+		add_option(arg, "--listen", local_address(o, g->address, room));
 	sigemptyset(&none);
-	if (!sigprocmask(SIG_SETMASK, &none, NULL) && !unsetenv("NOTIFY_SOCKET"))
+	if (!sigprocmask(SIG_SETMASK, &none, NULL) && !unsetenv("NOTIFY_SOCKET") &&
+	    !pass_advertised(o))
 		cmd_beside((char **)argv);
 }
 

@@ -156,6 +156,42 @@ bool address_is_loopback(const struct address *a)
 	return ntohl(a->v4.sin_addr.s_addr) >> 24 == 127;
 }
 
+bool address_is_public(const struct address *a)
+{
+	const uint32_t ip = ntohl(a->v4.sin_addr.s_addr);
+
+	if (a->any.sa_family == AF_INET6)
+		return a->v6.sin6_addr.s6_addr[0] >> 5 == 1;
+	/* "This network", RFC 1918, loopback, link-local, RFC 6598, and multicast and above. */
+	return !(ip >> 24 == 0 || ip >> 24 == 10 || ip >> 20 == 0xac1 || ip >> 16 == 0xc0a8 ||
+		 ip >> 24 == 127 || ip >> 16 == 0xa9fe || ip >> 22 == 0x191 || ip >> 29 == 7);
+}
+
+bool address_is_local(const struct address *a)
+{
+	const int fd = socket(a->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	struct address probe = *a;
+	bool is_local;
+
+	/* The port has the same offset in IPv4 and IPv6 addresses. */
+	probe.v4.sin_port = 0;
+	is_local = fd >= 0 && (!bind(fd, &probe.any, probe.len) || errno != EADDRNOTAVAIL);
+	if (fd >= 0)
+		close(fd);
+	return is_local;
+}
+
+struct address address_wildcard(const struct address *a)
+{
+	struct address any = *a;
+
+	if (any.any.sa_family == AF_INET6)
+		any.v6.sin6_addr = in6addr_any;
+	else
+		any.v4.sin_addr.s_addr = htonl(INADDR_ANY);
+	return any;
+}
+
 bool address_is_any(const struct address *a)
 {
 	if (a->any.sa_family == AF_INET6)
@@ -181,6 +217,9 @@ int address_listen(struct address *a, int flags, int backlog)
 
 	if (fd < 0)
 		return -errno;
+	/* [::] stands for all addresses, whatever the sysctl net.ipv6.bindv6only says. */
+	if (a->any.sa_family == AF_INET6 && address_is_any(a))
+		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
 	/* A restarted process must be able to bind while its old connections are in TIME_WAIT. */
 	if (!setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int)) &&
 	    !bind(fd, &a->any, a->len) && !listen(fd, backlog) && !address_of(fd, a))

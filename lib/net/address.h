@@ -52,6 +52,12 @@ void address_print_host(const struct address *a, char ret[ADDRESS_TEXT_MAX]);
 uint16_t address_port(const struct address *a);
 bool address_is_equal(const struct address *a, const struct address *b);
 bool address_is_loopback(const struct address *a);
+/* Whether the address can be reached from the internet, as opposed to a private one. */
+bool address_is_public(const struct address *a);
+/* Whether an interface of this machine has the address. */
+bool address_is_local(const struct address *a);
+/* The wildcard address with the same family and port. */
+struct address address_wildcard(const struct address *a);
 /* Whether this is the wildcard address (0.0.0.0 or ::). */
 bool address_is_any(const struct address *a);
 

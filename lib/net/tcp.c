@@ -597,6 +597,26 @@ static int probe_sock_diag(struct tcp *t, char ret_sentence[SENTENCE_MAX])
 	return r;
 }
 
+/* NAT may map a public address to this machine. A private address that no interface has is more
+ * likely a mistake, and the wildcard would expose a port that was meant to stay private. */
+static int listen_behind_nat(struct tcp *t, const struct address_list *list)
+{
+	char host[ADDRESS_TEXT_MAX];
+	int r = -EADDRNOTAVAIL;
+
+	for (unsigned i = 0; t->tls && r && i < list->cnt; i++) {
+		if (!address_is_public(&list->v[i]))
+			continue;
+		r = listen_at(t, address_wildcard(&list->v[i]));
+		address_print_host(&list->v[i], host);
+		if (!r)
+			LOG_AT(LOG_INFO, "network", 0,
+			       "no interface has %s; assuming NAT, and listening on all addresses",
+			       host);
+	}
+	return r;
+}
+
 int tcp_listen(struct tcp *t, const struct address_list *list, char ret_sentence[SENTENCE_MAX])
 {
 	char where[ADDRESS_TEXT_MAX] = "";
@@ -611,6 +631,8 @@ int tcp_listen(struct tcp *t, const struct address_list *list, char ret_sentence
 			break;
 		}
 	}
+	if (!t->listen_cnt && (r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT))
+		r = listen_behind_nat(t, list);
 	if (!t->listen_cnt) {
 		sentence_refuse(ret_sentence, "%s: %s", where, strerror(-r));
 		return r;

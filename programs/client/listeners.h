@@ -11,6 +11,8 @@
 #include "programs/client/endpoint.h"
 
 #define LISTENERS_MAX 8
+/* A broker passes the HOST:PORT of its --advertise to its HTTP gateway in this variable. */
+#define LISTENERS_ADVERTISED_ENV "TOPICFS_RELAY_ADVERTISED"
 #define LISTENERS_DEFAULT "127.0.0.1:9092"
 
 struct gateway_listener {

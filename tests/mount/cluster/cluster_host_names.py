@@ -75,9 +75,9 @@ def start_before_the_names_exist():
     wait_log(cluster[1], f"cannot listen on {ADDRESSES[1]} yet: Name or service not known")
     wait_log(cluster[1], f"cannot use the host name {NAMES[2]}: Name or service not known")
     # The name server still has the address of an earlier pod.
-    publish(NAMES[1], "192.0.2.1")
-    wait_log(cluster[1], "192.0.2.1:9311: Cannot assign requested address")
-    publish(NAMES[1], "192.0.2.1", "127.0.1.1", "127.0.1.2")
+    publish(NAMES[1], "10.244.0.7")
+    wait_log(cluster[1], "10.244.0.7:9311: Cannot assign requested address")
+    publish(NAMES[1], "10.244.0.7", "127.0.1.1", "127.0.1.2")
     publish(NAMES[2], "127.0.2.1")
     publish(NAMES[3], "127.0.3.1")
     for node in cluster:

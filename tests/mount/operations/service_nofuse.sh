@@ -12,15 +12,15 @@ mknod "$CASE_DIR/closed" c 10 229
 chmod 600 "$CASE_DIR/closed"
 mknod "$CASE_DIR/open" c 10 229
 chmod 666 "$CASE_DIR/open"
-# refusal COMMAND [OPTION]...: what a broker of user 1001 says where COMMAND has run as root, in a mount
-# and network namespace of its own.
+# refusal COMMAND [OPTION]...: what a broker of user 1001 says where COMMAND has run as root, in a
+# mount and network namespace of its own.
 refusal() {
 	local status=0
 	unshare -mn bash -euc 'mount --make-rprivate /
 		eval "$1"
 		exec setpriv --reuid=1001 --regid=1001 --clear-groups timeout -s KILL 20 \
-			"$TOPICFS" broker --mount "$CASE_DIR/home/mnt" --data "$CASE_DIR/home/data" \
-			"${@:2}"
+			"$TOPICFS" broker --mount "$CASE_DIR/home/mnt" \
+			--data "$CASE_DIR/home/data" "${@:2}"
 		' - "$@" </dev/null >"$CASE_DIR/refusal" 2>&1 || status=$?
 	[ "$status" != 0 ] && [ "$status" -lt 124 ] || fail "exit status $status: $1"
 	assert_eq 1 "$(grep -c ' ERROR ' "$CASE_DIR/refusal")" "one sentence"
