@@ -14,6 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define DAY_S 86400L
+
 struct pair {
 	X509 *cert;
 	EVP_PKEY *key;
@@ -108,6 +110,19 @@ static bool set_serial(X509 *cert)
 	       ASN1_INTEGER_set_uint64(X509_get_serialNumber(cert), serial >> 1 | 1) == 1;
 }
 
+/* Backdates by a day, to tolerate clock skew. Apple's systems reject a server's certificate that
+ * spans more than CERT_DAYS_DEFAULT, counting its first and its last second. */
+static bool set_dates(X509 *cert, long days)
+{
+	time_t now = time(NULL);
+	long end_s = days * DAY_S;
+
+	if (days <= CERT_DAYS_DEFAULT)
+		end_s = MIN(end_s, (CERT_DAYS_DEFAULT - 1) * DAY_S - 1);
+	return X509_time_adj(X509_getm_notBefore(cert), -DAY_S, &now) &&
+	       X509_time_adj(X509_getm_notAfter(cert), end_s, &now);
+}
+
 /* If signer is NULL, this creates a self-signed CA certificate. */
 static bool make_pair(struct pair *p, const char *name, const char *hosts, long days,
 		      const struct id_scope *scope, const struct pair *signer)
@@ -121,9 +136,7 @@ static bool make_pair(struct pair *p, const char *name, const char *hosts, long 
 	signer = signer ? signer : p;
 	subject = X509_get_subject_name(p->cert);
 	return X509_set_version(p->cert, X509_VERSION_3) == 1 && set_serial(p->cert) &&
-	       /* Backdate by a day, to tolerate clock skew. */
-	       X509_gmtime_adj(X509_getm_notBefore(p->cert), -86400) &&
-	       X509_gmtime_adj(X509_getm_notAfter(p->cert), days * 86400) &&
+	       set_dates(p->cert, days) &&
 	       X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const uint8_t *)name, -1,
 					  -1, 0) == 1 &&
 	       X509_set_issuer_name(p->cert, X509_get_subject_name(signer->cert)) == 1 &&
@@ -133,7 +146,10 @@ static bool make_pair(struct pair *p, const char *name, const char *hosts, long 
 	       extend(p->cert, signer->cert, NID_key_usage,
 		      signer == p ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
 	       extend(p->cert, signer->cert, NID_subject_key_identifier, "hash") &&
-	       extend(p->cert, signer->cert, NID_authority_key_identifier, "keyid") &&
+	       /* For a self-signed certificate, OpenSSL would write an empty identifier. */
+	       (signer == p ||
+		(extend(p->cert, signer->cert, NID_authority_key_identifier, "keyid") &&
+		 extend(p->cert, signer->cert, NID_ext_key_usage, "serverAuth,clientAuth"))) &&
 	       (!hosts || extend(p->cert, signer->cert, NID_subject_alt_name, hosts)) &&
 	       (signer == p || cert_is_for_broker(name) || cert_scope_put(p->cert, scope)) &&
 	       X509_sign(p->cert, signer->key, EVP_sha256());
@@ -155,6 +171,43 @@ int cert_make_authority(const char *dir, char ret_message[SENTENCE_MAX])
 	r = make_pair(&p, "topicfs", NULL, CERT_DAYS_MAX, NULL, NULL)
 		    ? write_pair(dir, "ca", &p, ret_message)
 		    : fail(path, ret_message);
+	pair_free(&p);
+	return r;
+}
+
+/* Writing one certificate back would drop any others. */
+static bool has_one_certificate(const char *dir)
+{
+	char path[4096], line[256];
+	unsigned cnt = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/ca.pem", dir);
+	f = fopen(path, "re");
+	while (f && fgets(line, sizeof(line), f))
+		cnt += strstr(line, "-----BEGIN ") != NULL;
+	return f && !fclose(f) && cnt == 1;
+}
+
+int cert_reissue_authority(const char *dir, char ret_message[SENTENCE_MAX])
+{
+	struct pair p = { 0 };
+	int r;
+
+	if (!read_authority(dir, &p) || !has_one_certificate(dir) ||
+	    X509_verify(p.cert, p.key) != 1) {
+		r = sentence_refuse(
+			ret_message,
+			"%s must have a ca.pem with one self-signed certificate, and its "
+			"key in ca.key",
+			dir);
+	} else {
+		X509_EXTENSION_free(X509_delete_ext(
+			p.cert, X509_get_ext_by_NID(p.cert, NID_authority_key_identifier, -1)));
+		r = set_serial(p.cert) && X509_sign(p.cert, p.key, EVP_sha256())
+			    ? write_pem(dir, "ca", "pem", &p, ret_message)
+			    : fail(dir, ret_message);
+	}
 	pair_free(&p);
 	return r;
 }

@@ -29,6 +29,9 @@ static inline bool cert_is_for_broker(const char *id)
 
 /* Creates the directory and a CA in it, unless they exist. */
 MUST_CHECK int cert_make_authority(const char *dir, char ret_message[SENTENCE_MAX]);
+/* Signs the CA's certificate again in the current form. Its key, name and dates stay, so everything
+ * that it has issued remains valid. */
+MUST_CHECK int cert_reissue_authority(const char *dir, char ret_message[SENTENCE_MAX]);
 /* Creates a certificate and its key, and replaces any earlier ones. */
 MUST_CHECK int cert_issue(const struct cert_request *q, char ret_message[SENTENCE_MAX]);
 

@@ -46,6 +46,18 @@ static int issue_all(struct cert_request *q, char **ids, char ret_message[SENTEN
 	return r;
 }
 
+static int reissue(const char *dir)
+{
+	char message[SENTENCE_MAX];
+
+	if (cert_reissue_authority(dir, message)) {
+		fprintf(stderr, "topicfs cert: %s\n", message);
+		return EXIT_FAILURE;
+	}
+	printf("%s/ca.pem\n", dir);
+	return EXIT_SUCCESS;
+}
+
 int cmd_cert(int argc, char **argv)
 {
 	struct id_scope scope = { 0 };
@@ -55,6 +67,8 @@ int cmd_cert(int argc, char **argv)
 	long days = CERT_DAYS_DEFAULT;
 	int first = argc;
 
+	if (argc == 3 && !strcmp(argv[1], "--reissue"))
+		return reissue(argv[2]);
 	for (int i = 1; i < argc; i++) {
 		char *end;
 
@@ -80,6 +94,7 @@ int cmd_cert(int argc, char **argv)
 		is_good &= *argv[i] != '-';
 	if (!is_good || !dir || first == argc || (scope.gids.cnt && !scope.uids.cnt)) {
 		fputs("Usage: topicfs cert [--days N] [--uids LIST [--gids LIST]] DIR ID@HOST...\n"
+		      "       topicfs cert --reissue DIR\n"
 		      "Try 'topicfs cert --help'.\n",
 		      stderr);
 		return EXIT_USAGE;
