@@ -7,7 +7,8 @@
 #include <ctype.h>
 #include <strings.h>
 
-#define CREDENTIAL_FORM "password, SCRAM-SHA-256, SCRAM-SHA-512, token or token.LABEL"
+#define CREDENTIAL_FORM                                                                            \
+	"password, password.next, SCRAM-SHA-256, SCRAM-SHA-512, token or token.LABEL"
 
 /* The functions that return a string return an error message, or NULL on success. */
 
@@ -85,6 +86,10 @@ static const char *parse_credential(struct word name, bool is_removal, struct us
 {
 	struct word label;
 
+	if (word_is(name, "password.next")) {
+		l->list.mechanisms |= SCRAM_NEXT;
+		return NULL;
+	}
 	if (word_is(name, "password")) {
 		l->removes_password = is_removal;
 		l->list.mechanisms |= is_removal ? 0 : SCRAM_ALL_MECHANISMS;
@@ -171,13 +176,16 @@ static const char *take_field(struct word *line, struct user_line *l)
 		return "expected KEY=VALUE; put a password with spaces in double quotes";
 	if (word_is(key, "password"))
 		return l->password.len ? repeated : take_secret(line, &l->password);
+	if (word_is(key, "password.next"))
+		return l->next_password.len ? repeated : take_secret(line, &l->next_password);
 	if (parse_token_key(key, &label))
 		return take_token(line, label, l);
 	if (word_is(key, "credentials"))
 		return l->has_list ? repeated : parse_credentials(take_word(line, ' '), false, l);
 	if (!bit)
-		return "unknown key; expected uid, gid, groups, password, token, token.LABEL or "
-		       "credentials. A label has up to 64 letters, digits, '.', '_' and '-'";
+		return "unknown key; expected uid, gid, groups, password, password.next, token, "
+		       "token.LABEL or credentials. A label has up to 64 letters, digits, '.', '_' "
+		       "and '-'";
 	if (put->fields & bit || (bit == USER_HAS_UID && put->ignores_account))
 		return repeated;
 	value = take_word(line, ' ');
@@ -229,6 +237,8 @@ void user_line_print(const struct access_user *u, struct buf *out)
 			separator = ",";
 		}
 	}
+	if (u->next[SCRAM_SHA_256] || u->next[SCRAM_SHA_512])
+		buf_put_str(out, ",password.next");
 	for (uint32_t i = 0; i < u->token_cnt; i++) {
 		const char *label = u->tokens[i]->label;
 

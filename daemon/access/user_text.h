@@ -2,7 +2,7 @@
  * The lines of cluster/users:
  *
  *   NAME [uid=N] [gid=N] [groups=N,...] [credentials=CREDENTIAL,...] [password=SECRET]
- *        [token[.LABEL]=SECRET]...
+ *        [password.next=SECRET] [token[.LABEL]=SECRET]...
  *   remove NAME [CREDENTIAL]...
  *
  * A secret that starts with '"' ends at the next '"' that has no backslash. Any word of a malformed
@@ -29,7 +29,7 @@ struct user_line {
 	struct user_change list;
 	bool has_list;
 	bool removes_password; /* the removal names `password`, which is either mechanism */
-	struct user_secret password;
+	struct user_secret password, next_password;
 	uint32_t token_cnt;
 	struct {
 		struct word label;

@@ -136,6 +136,7 @@ static bool log_in(struct request *q, const char *header)
 	if (!login->proof.user)
 		login->fd = c->fd;
 	login->address = c->peer;
+	*login->failed_user = '\0';
 	if (basic) {
 		result = take_basic(all, login, basic);
 		fault = "invalid user or token: Basic authentication takes a user name with its "
@@ -158,7 +159,7 @@ static bool log_in(struct request *q, const char *header)
 	/* A browser's first request has no credentials, and is not a failure. */
 	if (result == LOGIN_LIMITED ||
 	    (result == LOGIN_FAILED && (header || *c->certificate_name || c->certificate_fault)))
-		reporter_count(GATEWAY_LOGIN_FAILED, "from %s: %s", c->peer,
+		reporter_count(GATEWAY_LOGIN_FAILED, "%sfrom %s: %s", login->failed_user, c->peer,
 			       result == LOGIN_FAILED ? fault : "too many failed logins");
 	if (result == LOGIN_LIMITED) {
 		q->refusal.retry_s = 1;

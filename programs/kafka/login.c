@@ -25,7 +25,8 @@ static void restart_scram(struct client *c, enum scram_mechanism m)
 static void count_failure(struct client *c, const char *why)
 {
 	c->has_failed_login = true;
-	reporter_count(GATEWAY_LOGIN_FAILED, "from %s: %s", c->peer, why);
+	reporter_count(GATEWAY_LOGIN_FAILED, "%sfrom %s: %s", c->login.failed_user, c->peer, why);
+	*c->login.failed_user = '\0';
 }
 
 static bool offers(const struct client *c, enum login_method m)

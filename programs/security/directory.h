@@ -7,15 +7,17 @@
 #include "raft/metadata/access/users.h"
 
 #define DIRECTORY_DIGEST_LEN 32U
+/* The SCRAM credentials of a user: one for each mechanism, and then those of the next password. */
+#define DIRECTORY_KEY_CNT (2 * SCRAM_MECHANISM_CNT)
 
 /* One incarnation of a user. Group members and open files point to `user`, so the record lives as
  * long as the directory. */
 struct directory_user {
 	struct user user;
 	uint64_t serial;
-	/* For each mechanism, a keyed hash of the stored key and the password that last matched it.
+	/* For each of those, a keyed hash of the stored key and the password that last matched it.
 	 * It saves the key derivation for the next request. */
-	uint8_t accepted[SCRAM_MECHANISM_CNT][DIRECTORY_DIGEST_LEN];
+	uint8_t accepted[DIRECTORY_KEY_CNT][DIRECTORY_DIGEST_LEN];
 
 	/* Private. */
 	struct catalog_entry entry;

@@ -114,6 +114,7 @@ static void set_attempt(const struct logins *all, struct login *l, struct word n
 {
 	uint64_t hash = hash_xxh3_seed(l->address, strlen(l->address), all->backoff.seed);
 
+	*l->failed_user = '\0';
 	hash = hash_xxh3_seed(name.len ? name.text : "", name.len, hash);
 	hash = hash_xxh3_seed(secret.len ? secret.text : "", secret.len, hash);
 	snprintf(l->attempt, sizeof(l->attempt), "#%llx", (unsigned long long)hash);
@@ -195,7 +196,7 @@ static enum login_result conclude(struct logins *all, struct login *l, const str
 
 /* Copies the user's SCRAM credentials. One that is missing has 0 iterations. */
 static struct directory_user *get_keys(struct logins *all, const char *name,
-				       struct access_scram ret[SCRAM_MECHANISM_CNT])
+				       struct access_scram ret[DIRECTORY_KEY_CNT])
 {
 	const struct access_user *u;
 	struct directory_user *record;
@@ -203,10 +204,31 @@ static struct directory_user *get_keys(struct logins *all, const char *name,
 	pthread_mutex_lock(&all->lock);
 	u = access_user_find(&all->directory.table, name);
 	record = directory_get(&all->directory, u);
-	for (enum scram_mechanism m = 0; m < SCRAM_MECHANISM_CNT; m++)
+	for (enum scram_mechanism m = 0; m < SCRAM_MECHANISM_CNT; m++) {
 		ret[m] = record && u->scram[m] ? *u->scram[m] : (struct access_scram){ 0 };
+		ret[SCRAM_MECHANISM_CNT + m] =
+			record && u->next[m] ? *u->next[m] : (struct access_scram){ 0 };
+	}
 	pthread_mutex_unlock(&all->lock);
 	return record;
+}
+
+/* An unknown name is never shown, because it may be a password that was typed in its place. */
+static enum login_result name_failed_user(struct logins *all, struct login *l, struct word name,
+					  enum login_result result)
+{
+	char text[ACCESS_USER_NAME_MAX + 1], token[USER_TOKEN_LEN_MAX + 1];
+	bool exists;
+
+	if (result == LOGIN_OK || !name.len || name.len > ACCESS_USER_NAME_MAX)
+		return result;
+	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.text);
+	pthread_mutex_lock(&all->lock);
+	exists = access_user_find(&all->directory.table, text);
+	pthread_mutex_unlock(&all->lock);
+	if (exists || users_get_token(all->tokens, text, 0, token))
+		snprintf(l->failed_user, sizeof(l->failed_user), "as user %.64s ", text);
+	return result;
 }
 
 /* ---- Tokens and passwords ---- */
@@ -242,34 +264,49 @@ static bool get_digest(const struct logins *all, const struct access_scram *keys
 	       scram_hmac(SCRAM_SHA_256, key, sizeof(key), password, ret);
 }
 
-static bool is_password(struct logins *all, struct directory_user *u, enum scram_mechanism m,
-			const struct access_scram *keys, struct word password, bool may_derive)
+static bool is_remembered(struct logins *all, const struct directory_user *u, unsigned idx,
+			  const struct access_scram *keys, struct word password)
 {
 	uint8_t digest[DIRECTORY_DIGEST_LEN];
-	struct access_scram derived = *keys;
-	bool is_match;
+	bool is_match = keys->iterations && get_digest(all, keys, password, digest);
 
-	if (!get_digest(all, keys, password, digest))
-		return false;
 	pthread_mutex_lock(&all->lock);
-	is_match = scram_is_equal(u->accepted[m], digest, sizeof(digest));
+	is_match = is_match && scram_is_equal(u->accepted[idx], digest, sizeof(digest));
 	pthread_mutex_unlock(&all->lock);
-	if (is_match || !may_derive)
-		return is_match;
-	if (!scram_derive(m, password, &derived) ||
-	    !scram_is_equal(derived.stored_key, keys->stored_key, scram_key_len(m)))
+	return is_match;
+}
+
+/* Both passwords have the same salt, so one derivation serves them. */
+static bool is_password(struct logins *all, struct directory_user *u, enum scram_mechanism m,
+			const struct access_scram keys[DIRECTORY_KEY_CNT], struct word password,
+			bool may_derive)
+{
+	uint8_t digest[DIRECTORY_DIGEST_LEN];
+	struct access_scram derived = keys[m];
+
+	for (unsigned i = m; i < DIRECTORY_KEY_CNT; i += SCRAM_MECHANISM_CNT)
+		if (is_remembered(all, u, i, &keys[i], password))
+			return true;
+	if (!may_derive || !scram_derive(m, password, &derived))
 		return false;
-	pthread_mutex_lock(&all->lock);
-	memcpy(u->accepted[m], digest, sizeof(digest));
-	pthread_mutex_unlock(&all->lock);
-	return true;
+	for (unsigned i = m; i < DIRECTORY_KEY_CNT; i += SCRAM_MECHANISM_CNT) {
+		if (!keys[i].iterations ||
+		    !scram_is_equal(derived.stored_key, keys[i].stored_key, scram_key_len(m)) ||
+		    !get_digest(all, &keys[i], password, digest))
+			continue;
+		pthread_mutex_lock(&all->lock);
+		memcpy(u->accepted[i], digest, sizeof(digest));
+		pthread_mutex_unlock(&all->lock);
+		return true;
+	}
+	return false;
 }
 
 /* Kafka's tools can give each mechanism its own password. Either one is accepted. */
 static struct login_proof prove_password(struct logins *all, struct word name, struct word password,
 					 bool may_derive)
 {
-	struct access_scram keys[SCRAM_MECHANISM_CNT];
+	struct access_scram keys[DIRECTORY_KEY_CNT];
 	char text[ACCESS_USER_NAME_MAX + 1] = "";
 	struct directory_user *u;
 
@@ -280,7 +317,7 @@ static struct login_proof prove_password(struct logins *all, struct word name, s
 		struct access_scram decoy = { .iterations = SCRAM_ITERATIONS_MIN,
 					      .salt_len = SCRAM_SALT_LEN };
 
-		if (keys[m].iterations && is_password(all, u, m, &keys[m], password, may_derive))
+		if (keys[m].iterations && is_password(all, u, m, keys, password, may_derive))
 			return (struct login_proof){ .user = &u->user };
 		if (!keys[m].iterations && may_derive && !scram_derive(m, password, &decoy))
 			break;
@@ -306,14 +343,14 @@ enum login_result logins_by_secret(struct logins *all, struct login *l, struct w
 
 	set_attempt(all, l, name, secret);
 	if (is_limited(all, l))
-		return LOGIN_LIMITED;
+		return name_failed_user(all, l, name, LOGIN_LIMITED);
 	p = prove_secret(all, name, secret, false);
 	if (!p.user && all->verifiers) {
 		refresh(all);
 		fail_at_ms = name.text ? clock_read_ms(CLOCK_MONOTONIC) + FAILURE_MIN_MS : 0;
 		p = prove_secret(all, name, secret, true);
 	}
-	return conclude(all, l, &p, fail_at_ms);
+	return name_failed_user(all, l, name, conclude(all, l, &p, fail_at_ms));
 }
 
 /* ---- SCRAM ---- */
@@ -322,7 +359,7 @@ enum login_result logins_by_secret(struct logins *all, struct login *l, struct w
  * users of the token file. */
 static bool set_offer(struct logins *all, struct scram *s)
 {
-	struct access_scram keys[SCRAM_MECHANISM_CNT];
+	struct access_scram keys[DIRECTORY_KEY_CNT];
 	const uint8_t *key;
 	bool is_set;
 
@@ -349,7 +386,7 @@ enum login_result logins_begin_scram(struct logins *all, struct login *l, struct
 
 	set_attempt(all, l, word_of(is_valid ? s->name : ""), word_of(""));
 	if (is_limited(all, l))
-		return LOGIN_LIMITED;
+		return name_failed_user(all, l, word_of(is_valid ? s->name : ""), LOGIN_LIMITED);
 	if (!is_valid)
 		return conclude(all, l, &(struct login_proof){ 0 }, 0);
 	refresh(all);
@@ -366,13 +403,14 @@ enum login_result logins_begin_scram(struct logins *all, struct login *l, struct
 
 static struct login_proof prove_scram(struct logins *all, const struct scram *s, struct buf *out)
 {
-	struct access_scram keys[SCRAM_MECHANISM_CNT], derived = s->offer;
+	struct access_scram keys[DIRECTORY_KEY_CNT], derived = s->offer;
 	const struct directory_user *u = get_keys(all, s->name, keys);
 	char token[USER_TOKEN_LEN_MAX + 1];
 	struct login_proof p = { 0 };
 
-	if (keys[s->mechanism].iterations && scram_verify(s, &keys[s->mechanism], out))
-		return (struct login_proof){ .user = &u->user };
+	for (unsigned i = s->mechanism; i < DIRECTORY_KEY_CNT; i += SCRAM_MECHANISM_CNT)
+		if (keys[i].iterations && scram_verify(s, &keys[i], out))
+			return (struct login_proof){ .user = &u->user };
 	for (unsigned i = 0; !p.user && i < SCRAM_FILE_TOKENS_MAX &&
 			     users_get_token(all->tokens, s->name, i, token);
 	     i++)
@@ -397,7 +435,7 @@ enum login_result logins_finish_scram(struct logins *all, struct login *l, struc
 	result = conclude(all, l, &p, fail_at_ms);
 	if (result != LOGIN_OK) {
 		out->len = len;
-		return result;
+		return name_failed_user(all, l, word_of(s->name), result);
 	}
 	pthread_mutex_lock(&all->lock);
 	backoff_open_overflow(&all->overflow, l->attempt, clock_read_ms(CLOCK_MONOTONIC));

@@ -43,7 +43,9 @@ struct login {
 	/* After a success, proof.user is the user. */
 	struct login_proof proof;
 	const struct user *required; /* if set, a login as any other user fails */
-	bool has_new_groups;	     /* a valid token has given that user other groups */
+	/* After a failure, for `errors` only: "as user NAME " if that user exists, or else "". */
+	char failed_user[80];
+	bool has_new_groups; /* a valid token has given that user other groups */
 	atomic_bool is_revoked;
 	/* The socket is shut down at the expiry. Otherwise its owner checks logins_lifetime_ms().
 	 */

@@ -88,6 +88,7 @@ void user_change_encode(const struct user_change *c, struct buf *out)
 	case USER_REMOVE:
 		break;
 	case USER_SET_SCRAM:
+	case USER_SET_NEXT:
 		buf_put_u8(out, (uint8_t)c->mechanism);
 		buf_put_le32(out, c->scram.iterations);
 		buf_put_word8(out, (struct word){ (const char *)c->scram.salt, c->scram.salt_len });
@@ -200,6 +201,7 @@ static void get_body(struct cursor *cur, struct user_change *c)
 	case USER_REMOVE:
 		break;
 	case USER_SET_SCRAM:
+	case USER_SET_NEXT:
 		get_scram(cur, c);
 		break;
 	case USER_REMOVE_SCRAM:
@@ -231,7 +233,7 @@ static void get_body(struct cursor *cur, struct user_change *c)
 		c->uid = get_id(cur);
 		break;
 	}
-	require(cur, c->mechanisms <= SCRAM_ALL_MECHANISMS);
+	require(cur, c->mechanisms <= (SCRAM_ALL_MECHANISMS | SCRAM_NEXT));
 }
 
 bool user_change_next(struct cursor *cur, struct user_change *ret)
@@ -241,7 +243,7 @@ bool user_change_next(struct cursor *cur, struct user_change *ret)
 	if (!cur_left(cur))
 		return false;
 	type = cur_get_u8(cur);
-	if (!require(cur, type >= USER_PUT && type <= USER_STATE))
+	if (!require(cur, type >= USER_PUT && type <= USER_SET_NEXT))
 		return false;
 	*ret = (struct user_change){ .type = type };
 	if (has_name(ret->type)) {
@@ -283,6 +285,10 @@ static void describe_credentials(struct buf *out, const char *key, unsigned mech
 			separator = ",";
 		}
 	}
+	if (mechanisms & SCRAM_NEXT) {
+		buf_printf(out, "%spassword.next", separator);
+		separator = ",";
+	}
 	for (const struct word *l = labels; l < labels + label_cnt; l++) {
 		buf_printf(out, "%stoken%s%.*s", separator, l->len ? "." : "", (int)l->len,
 			   l->text);
@@ -301,6 +307,8 @@ void user_change_describe(const struct user_change *c, struct buf *out)
 		buf_printf(out, " account=%u:%u", c->uid, c->gid);
 	else if (c->type == USER_SET_SCRAM)
 		describe_credentials(out, "set", 1U << c->mechanism, c->labels, 0);
+	else if (c->type == USER_SET_NEXT)
+		buf_printf(out, " next=%s", scram_name(c->mechanism));
 	else if (c->type == USER_SET_TOKEN)
 		describe_credentials(out, "set", 0, c->labels, 1);
 	else if (c->type == USER_REMOVE_SCRAM || c->type == USER_REMOVE_TOKEN)

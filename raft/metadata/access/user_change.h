@@ -14,6 +14,10 @@
  *   PROTECT       u32 uid
  *   DECOY_KEY     key
  *   STATE         u64 version, u32 next uid
+ *   SET_NEXT      as SET_SCRAM
+ *
+ * A snapshot has a next password as a SET_SCRAM before that of the current one, because the
+ * gateways of 0.5.0 read snapshots too. They keep only the later change.
  *
  * A name, a label and a salt each start with their length as a u8.
  */
@@ -41,6 +45,8 @@
 /* Kafka's numbers minus one. */
 enum scram_mechanism { SCRAM_SHA_256, SCRAM_SHA_512, SCRAM_MECHANISM_CNT };
 #define SCRAM_ALL_MECHANISMS ((1U << SCRAM_MECHANISM_CNT) - 1)
+/* In a set of mechanisms: the next password of each. */
+#define SCRAM_NEXT (1U << SCRAM_MECHANISM_CNT)
 
 static inline size_t scram_key_len(enum scram_mechanism m)
 {
@@ -75,6 +81,10 @@ enum user_change_type {
 	USER_PROTECT,
 	USER_DECOY_KEY, /* ignored if the table has one */
 	USER_STATE,	/* only as the first change of a snapshot */
+	/* Sets a second password, which USER_SET_SCRAM removes. SCRAM sends the salt before it
+	 * knows the password, so the change fails unless it has the salt and iterations of the
+	 * first. */
+	USER_SET_NEXT,
 };
 
 #define USER_PROTECTED_MAX 2U

@@ -85,8 +85,10 @@ static void set_remove(struct user_set *s, struct access_user *u)
 
 static void user_free(struct access_user *u)
 {
-	for (enum scram_mechanism m = 0; m < SCRAM_MECHANISM_CNT; m++)
+	for (enum scram_mechanism m = 0; m < SCRAM_MECHANISM_CNT; m++) {
 		free(u->scram[m]);
+		free(u->next[m]);
+	}
 	for (uint32_t i = 0; i < u->token_cnt; i++)
 		free(u->tokens[i]);
 	free(u->groups);
@@ -120,11 +122,16 @@ static void user_set_groups(struct access_user *u, const uint32_t *groups, uint3
 }
 
 /* NULL removes the credential. */
-static void user_set_scram(struct access_user *u, enum scram_mechanism m,
-			   const struct access_scram *s)
+static void set_scram(struct access_scram **slot, const struct access_scram *s)
 {
-	free(u->scram[m]);
-	u->scram[m] = s ? memcpy(fund_calloc(1, sizeof(*s)), s, sizeof(*s)) : NULL;
+	free(*slot);
+	*slot = s ? memcpy(fund_calloc(1, sizeof(*s)), s, sizeof(*s)) : NULL;
+}
+
+static bool has_same_salt(const struct access_scram *a, const struct access_scram *b)
+{
+	return a && a->iterations == b->iterations && a->salt_len == b->salt_len &&
+	       !memcmp(a->salt, b->salt, a->salt_len);
 }
 
 static struct access_token *token_new(const struct access_user *u, struct word label,
@@ -149,8 +156,10 @@ static struct access_user *user_copy(const struct access_user *from)
 	u->gid = from->gid;
 	u->serial = from->serial;
 	user_set_groups(u, from->groups, from->group_cnt);
-	for (enum scram_mechanism m = 0; m < SCRAM_MECHANISM_CNT; m++)
-		user_set_scram(u, m, from->scram[m]);
+	for (enum scram_mechanism m = 0; m < SCRAM_MECHANISM_CNT; m++) {
+		set_scram(&u->scram[m], from->scram[m]);
+		set_scram(&u->next[m], from->next[m]);
+	}
 	for (; u->token_cnt < from->token_cnt; u->token_cnt++) {
 		const struct access_token *t = from->tokens[u->token_cnt];
 
@@ -301,7 +310,11 @@ static bool remove_scram(struct access_user *u, unsigned mechanisms)
 	for (enum scram_mechanism m = 0; m < SCRAM_MECHANISM_CNT; m++) {
 		if (mechanisms & 1U << m) {
 			had_any = had_any || u->scram[m];
-			user_set_scram(u, m, NULL);
+			set_scram(&u->scram[m], NULL);
+		}
+		if (mechanisms & (1U << m | SCRAM_NEXT)) {
+			had_any = had_any || u->next[m];
+			set_scram(&u->next[m], NULL);
 		}
 	}
 	return had_any;
@@ -360,8 +373,14 @@ static int run_on_user(struct draft *d, const struct user_change *c, struct acce
 		return REJECT(d, ENOENT, "user %s has no such SCRAM credential", c->name);
 	if (c->type == USER_REMOVE_TOKEN && !remove_tokens(d, u, label, 1, true))
 		return REJECT(d, ENOENT, "user %s has no such token", c->name);
-	if (c->type == USER_SET_SCRAM) {
-		user_set_scram(u, c->mechanism, &c->scram);
+	if (c->type == USER_SET_NEXT && !has_same_salt(u->scram[c->mechanism], &c->scram))
+		return REJECT(d, ESTALE, "user %s: the password has just changed; try again",
+			      c->name);
+	if (c->type == USER_SET_NEXT) {
+		set_scram(&u->next[c->mechanism], &c->scram);
+	} else if (c->type == USER_SET_SCRAM) {
+		set_scram(&u->next[c->mechanism], d->is_snapshot ? u->scram[c->mechanism] : NULL);
+		set_scram(&u->scram[c->mechanism], &c->scram);
 	} else if (c->type == USER_RETAIN) {
 		remove_scram(u, ~c->mechanisms);
 		remove_tokens(d, u, c->labels, c->label_cnt, false);
@@ -399,6 +418,7 @@ static int run_change(struct draft *d, const struct user_change *c, bool may_be_
 	case USER_PUT:
 	case USER_REMOVE:
 	case USER_SET_SCRAM:
+	case USER_SET_NEXT:
 	case USER_REMOVE_SCRAM:
 	case USER_SET_TOKEN:
 	case USER_REMOVE_TOKEN:
@@ -496,6 +516,10 @@ static void encode_user(const struct access_user *u, struct buf *out)
 	user_change_encode(&c, out);
 	c.type = USER_SET_SCRAM;
 	for (c.mechanism = 0; c.mechanism < SCRAM_MECHANISM_CNT; c.mechanism++) {
+		if (u->next[c.mechanism]) {
+			c.scram = *u->next[c.mechanism];
+			user_change_encode(&c, out);
+		}
 		if (u->scram[c.mechanism]) {
 			c.scram = *u->scram[c.mechanism];
 			user_change_encode(&c, out);

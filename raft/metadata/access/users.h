@@ -35,6 +35,7 @@ struct access_user {
 	 * valid for as long as this stays the same. */
 	uint64_t serial;
 	struct access_scram *scram[SCRAM_MECHANISM_CNT];     /* owned; NULL: none */
+	struct access_scram *next[SCRAM_MECHANISM_CNT];	     /* owned; a second password, or NULL */
 	struct access_token *tokens[ACCESS_USER_TOKENS_MAX]; /* owned; in the order of labels */
 	char name[];
 };

@@ -43,6 +43,8 @@
 	X(REDRIVE_OPTIONS, 13) /* "A redrive can select a group or another topic" */ \
 	X(LETTER_ERASURE, 13) /* "An erasure reaches dead letters" */ \
 	X(LETTER_OFFSETS, 13) /* A queue stores the offsets of its last dead letters */ \
+	X(BACKUP_NOTICES, 13) /* Leaders reply to NOTICE_BACKUP */ \
+	X(SECOND_PASSWORD, 13) /* "A user can have a second password" */ \
 	X(KEY_CLAIMS, 13) /* An append by key can have no records (replication/part_claim.h) */
 
 /* enum wire_kind */
@@ -76,7 +78,7 @@
 	X(WIRE_COMPRESSED, 9) \
 	X(WIRE_STOP, 9) \
 	X(WIRE_TRIMMED, 10) \
-	X(WIRE_PROBE, 13) /* "Partitions continue without a broker that is paused or has a slow link" */
+	X(WIRE_PROBE, 13) /* "Partitions continue without a broker that is paused or slow to reach" */
 
 /* enum forwarded_kind */
 #define FORWARDED_VERSIONS(X) \
