@@ -371,6 +371,21 @@ groups:
         annotations:
           summary: A certificate expires within 30 days on {{ $labels.instance }}
 
+      - alert: TopicfsCertificateMismatch
+        expr: topicfs_health_problems{name="certificate-mismatch"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A gateway's certificate lacks its advertised host on {{ $labels.instance }}
+
+      - alert: TopicfsBrokerNotAdded
+        expr: topicfs_health_problems{name="broker-not-added"} > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker waits to be added to the cluster of {{ $labels.instance }}
+
       - alert: TopicfsOidcUnavailable
         expr: topicfs_health_problems{name="oidc-unavailable"} > 0
         labels:

@@ -137,6 +137,26 @@ static void report_broker(const struct cluster *c, const struct metadata_broker 
 			      why);
 }
 
+/* A restore or a rescue forgets the brokers, and admits only those that --cluster lists. */
+static void report_strangers(const struct cluster *c, struct health *h)
+{
+	char path[32];
+
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++) {
+		if (net_is_mount(p->node) || metadata_find_broker(host_metadata(c->host), p->node))
+			continue;
+		snprintf(path, sizeof(path), "brokers/%u", p->node);
+		if (p->is_listed)
+			health_report(h, HEALTH_BROKER_DOWN, HEALTH_AT(path), 0,
+				      "the broker at %s is in --cluster, but has not joined yet",
+				      p->address);
+		else if (p->is_met)
+			health_report(h, HEALTH_BROKER_NOT_ADDED, HEALTH_AT(path), 0,
+				      "the broker is running, and waits for 'add %u@%s'", p->node,
+				      p->address);
+	}
+}
+
 /* ---- Partitions ---- */
 
 /* The partitions of one topic that have the same condition. */
@@ -322,6 +342,8 @@ void cluster_health(struct cluster *c, const struct health_nodes *unheard,
 		if (b->duty != DUTY_REMOVED && b->node != c->self.node)
 			report_broker(c, b, has_node(unheard, b->node), is_planned, h);
 	}
+	if (cluster_controller(c) == c->self.node)
+		report_strangers(c, h);
 	for (uint32_t i = 0; (mt = metadata_live_topic_at(md, i)); i++) {
 		const struct be_topic *t = host_topic_by_id(c->host, mt->id);
 

@@ -45,7 +45,10 @@
 	X(MIRROR_DEMOTING, "mirror-demoting", CRITICAL, \
 	  "promote the topic on the other cluster, or fail over to end the demotion") \
 	X(BROKER_DOWN, "broker-down", WARNING, \
-	  "on its machine, read 'journalctl -u topicfs' and run 'systemctl start topicfs'") \
+	  "on its machine, read its log, and start it with 'topicfs broker --dir DIR' or " \
+	  "'systemctl start topicfs'") \
+	X(BROKER_NOT_ADDED, "broker-not-added", WARNING, \
+	  "write that to cluster/control, or stop the broker if it does not belong here") \
 	X(BROKER_UNCHECKED, "broker-unchecked", WARNING, \
 	  "read health and the log on its machine") \
 	X(DISK_USED, "disk-used", WARNING, \
@@ -119,8 +122,8 @@
 	  "replace the authority as tls.md describes, or remove it from the file if " \
 	  "nothing uses it") \
 	X(CERTIFICATE_EXPIRED, "certificate-expired", CRITICAL, \
-	  "renew it with its issuer or `topicfs cert DIR NAME@HOST` (DIR has ca.key; repeat any " \
-	  "--uids), and replace the file and its key, which needs no restart") \
+	  "renew it with `topicfs init --renew`, its issuer, or `topicfs cert DIR NAME@HOST` " \
+	  "(repeat any --uids), and replace the file and its key, which needs no restart") \
 	X(GATEWAY_DOWN, "gateway-down", CRITICAL, \
 	  "read the gateway's log on that machine, and restart the gateway") \
 	X(OIDC_UNAVAILABLE, "oidc-unavailable", WARNING, \
@@ -128,8 +131,11 @@
 	X(AUTHORITY_EXPIRING, "authority-expiring", WARNING, \
 	  "replace the authority as tls.md describes") \
 	X(CERTIFICATE_EXPIRING, "certificate-expiring", WARNING, \
-	  "renew it with its issuer or `topicfs cert DIR NAME@HOST` (DIR has ca.key; repeat any " \
-	  "--uids), and replace the file and its key, which needs no restart") \
+	  "renew it with `topicfs init --renew`, its issuer, or `topicfs cert DIR NAME@HOST` " \
+	  "(repeat any --uids), and replace the file and its key, which needs no restart") \
+	X(CERTIFICATE_MISMATCH, "certificate-mismatch", WARNING, \
+	  "install this broker's own certificate and key, which needs no restart, or correct " \
+	  "--advertise") \
 	X(CONNECTIONS_REJECTED, "connections-rejected", WARNING, \
 	  "read errors on that broker as root, then fix the client, raise the limit that it has " \
 	  "reached, or give the gateway logins to admit other users") \

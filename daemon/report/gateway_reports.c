@@ -331,6 +331,9 @@ static void report_problems(const struct session *s, struct health *h)
 		health_report(h, HEALTH_OIDC_UNAVAILABLE, HEALTH_AT(path.text), 0,
 			      "the %s cannot fetch the keys of the OIDC provider: %s", name,
 			      r->oidc_failure);
+	if (*r->mismatch)
+		health_report(h, HEALTH_CERTIFICATE_MISMATCH, HEALTH_AT(path.text), 0,
+			      "at the %s, %s", name, r->mismatch);
 	certificates_report(s->all->host, &r->certs, &path, name, h);
 }
 

@@ -2,6 +2,8 @@
 
 #include <errno.h>
 
+static_assert(GATEWAY_EVENT_CNT == GATEWAY_THIN_DROPPED + 1, "append a new event to the report");
+
 enum { FLAG_ENDING = 1, FLAG_STALLED = 2 };
 
 static void put_events(struct buf *out, const struct gateway_events *e)
@@ -26,8 +28,8 @@ void gateway_report_encode(const struct gateway_report *r, struct buf *out)
 	cert_list_encode(&r->certs, out);
 	buf_put_le64(out, r->instance);
 	buf_put_u8(out, (r->is_ending ? FLAG_ENDING : 0) | (r->is_stalled ? FLAG_STALLED : 0));
-	for (unsigned i = GATEWAY_THIN_DROPPED; i < GATEWAY_EVENT_CNT; i++)
-		put_events(out, &r->events[i]);
+	put_events(out, &r->events[GATEWAY_THIN_DROPPED]);
+	short_text_put(out, r->mismatch);
 }
 
 int gateway_report_decode(const void *data, size_t len, struct gateway_report *ret)
@@ -47,8 +49,10 @@ int gateway_report_decode(const void *data, size_t len, struct gateway_report *r
 	flags = cur_get_u8(&c);
 	r.is_ending = flags & FLAG_ENDING;
 	r.is_stalled = flags & FLAG_STALLED;
-	for (unsigned i = GATEWAY_THIN_DROPPED; i < GATEWAY_EVENT_CNT && cur_left(&c); i++)
-		get_events(&c, &r.events[i]);
+	if (cur_left(&c))
+		get_events(&c, &r.events[GATEWAY_THIN_DROPPED]);
+	if (cur_left(&c))
+		short_text_get(&c, r.mismatch, sizeof(r.mismatch));
 	if (c.err || kind >= GATEWAY_KIND_CNT || !r.instance)
 		return -EBADMSG;
 	r.kind = (enum gateway_kind)kind;

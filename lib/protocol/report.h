@@ -8,8 +8,8 @@
  * after the last field, so a later version can append fields.
  *
  *   report: u8 kind, u16 port, four events (a u32 count and a text), the OIDC failure as a text,
- *           a list of certificates, u64 instance, u8 flags (1: is_ending, 2: is_stalled), and
- *           the events from GATEWAY_THIN_DROPPED on
+ *           a list of certificates, u64 instance, u8 flags (1: is_ending, 2: is_stalled), the
+ *           event GATEWAY_THIN_DROPPED, and the mismatch as a text
  *   status: u64 generation, and cluster/controller and cluster/brokers, each with a u32 length
  */
 #ifndef TOPICFS_PROTOCOL_REPORT_H
@@ -44,9 +44,10 @@ struct gateway_report {
 	struct gateway_events events[GATEWAY_EVENT_CNT];
 	char oidc_failure[REPORT_TEXT_LEN]; /* why the provider is unavailable now, or "" */
 	struct cert_list certs;
-	uint64_t instance; /* identifies the process; never 0 */
-	bool is_ending;	   /* it exits on request */
-	bool is_stalled;   /* one of its event loops does not respond */
+	char mismatch[REPORT_TEXT_LEN]; /* a certificate lacks an advertised host, or "" */
+	uint64_t instance;		/* identifies the process; never 0 */
+	bool is_ending;			/* it exits on request */
+	bool is_stalled;		/* one of its event loops does not respond */
 };
 
 /* The texts are borrowed. */

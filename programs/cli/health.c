@@ -31,10 +31,11 @@ static void put_unreachable(struct buf *out, const char *broker, const char *cau
 	buf_put_str(out, "critical broker-unreachable ");
 	for (const uint8_t *c = (const uint8_t *)(broker && *broker ? broker : "-"); *c; c++)
 		buf_printf(out, *c <= ' ' || *c == '%' || *c >= 0x7f ? "%%%02X" : "%c", *c);
-	buf_printf(
-		out,
-		" since=%.19sZ: %s; check the %s, and the broker with `systemctl status topicfs`\n",
-		now, text, broker ? "path" : "URL and the login");
+	buf_printf(out,
+		   " since=%.19sZ: %s; check the %s, and that the broker runs, as `topicfs broker "
+		   "--dir DIR` "
+		   "or in `systemctl status topicfs`\n",
+		   now, text, broker ? "path" : "URL and the login");
 }
 
 /* Runs in the child. A NUL marks the end of the text, because the child may die before it. */

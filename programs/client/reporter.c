@@ -67,6 +67,13 @@ void reporter_set_oidc(const char *failure)
 	pthread_mutex_unlock(&self.lock);
 }
 
+void reporter_set_mismatch(const char *text)
+{
+	pthread_mutex_lock(&self.lock);
+	snprintf(self.report.mismatch, sizeof(self.report.mismatch), "%s", text);
+	pthread_mutex_unlock(&self.lock);
+}
+
 void reporter_set_stalled(bool is_stalled)
 {
 	pthread_mutex_lock(&self.lock);

@@ -36,6 +36,8 @@ void reporter_count(enum gateway_event event, const char *fmt, ...) PRINTF_LIKE(
 void reporter_count_handshake(int fd, const char *peer, const char *why);
 /* Sets the result of the last request for the OIDC provider's keys: a message, or "". */
 void reporter_set_oidc(const char *failure);
+/* Sets why a certificate does not fit an advertised host, or "". */
+void reporter_set_mismatch(const char *text);
 void reporter_set_stalled(bool is_stalled);
 void reporter_set_certs(const struct cert_list *certs);
 

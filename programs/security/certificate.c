@@ -2,6 +2,7 @@
 
 #include "programs/security/client_ca.h"
 
+#include <gnutls/x509.h>
 #include <pthread.h>
 
 /* The certificates in a chain. */
@@ -38,13 +39,20 @@ static void replace_pair(unsigned slot, struct buf chain, struct buf key)
 	pthread_rwlock_unlock(&lock);
 }
 
+const char *certificate_check(const struct buf *chain, const struct buf *key)
+{
+	const int r = check_pair(datum_of(chain), datum_of(key));
+
+	return r < 0 ? gnutls_strerror(r) : NULL;
+}
+
 const char *certificate_set(unsigned slot, const struct buf *chain, const struct buf *key)
 {
 	struct buf chain_copy = { 0 }, key_copy = { 0 };
-	int r = check_pair(datum_of(chain), datum_of(key));
+	const char *fault = certificate_check(chain, key);
 
-	if (r < 0)
-		return gnutls_strerror(r);
+	if (fault)
+		return fault;
 	buf_put(&chain_copy, chain->data, chain->len);
 	buf_put(&key_copy, key->data, key->len);
 	if (buf_err(&chain_copy) || buf_err(&key_copy)) {
@@ -54,6 +62,28 @@ const char *certificate_set(unsigned slot, const struct buf *chain, const struct
 	}
 	replace_pair(slot, chain_copy, key_copy);
 	return NULL;
+}
+
+bool certificate_is_for(const struct buf *chain, const char *host)
+{
+	const gnutls_datum_t pem = datum_of(chain);
+	gnutls_x509_crt_t cert = NULL;
+	bool is_for = chain->len && !gnutls_x509_crt_init(&cert) &&
+		      !gnutls_x509_crt_import(cert, &pem, GNUTLS_X509_FMT_PEM) &&
+		      gnutls_x509_crt_check_hostname(cert, host);
+
+	gnutls_x509_crt_deinit(cert);
+	return is_for;
+}
+
+bool certificate_slot_is_for(unsigned slot, const char *host)
+{
+	bool is_for;
+
+	pthread_rwlock_rdlock(&lock);
+	is_for = certificate_is_for(&pairs[slot].chain, host);
+	pthread_rwlock_unlock(&lock);
+	return is_for;
 }
 
 void certificate_clear(unsigned slot)

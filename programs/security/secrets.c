@@ -7,6 +7,7 @@
 #include "programs/security/secrets.h"
 
 #include "lib/base/clock.h"
+#include "lib/base/word_parse.h"
 #include "lib/io/thread.h"
 #include "lib/net/cert_file.h"
 #include "programs/client/reporter.h"
@@ -44,9 +45,17 @@ struct source {
 	const char *option;
 	const char *paths[2]; /* NULL if unused */
 	struct reading last;
-	struct cert_list certs; /* those in use */
-	bool is_settled;	/* `last` has been applied or rejected */
-	bool is_fixed;		/* a pipe can be read only once */
+	struct cert_list certs;		/* those in use */
+	bool is_settled;		/* `last` has been applied or rejected */
+	bool is_fixed;			/* a pipe can be read only once */
+	char mismatch[REPORT_TEXT_LEN]; /* an advertised name that `last` lacks, for `health` */
+};
+
+/* A host that clients are told to connect to, and the slot of the certificate that they get. */
+struct served_name {
+	char host[ADDRESS_NAME_MAX + 1];
+	unsigned slot;
+	bool is_guessed; /* clients may use another name */
 };
 
 struct secrets {
@@ -59,6 +68,8 @@ struct secrets {
 	struct entrance entrances[ENTRANCE_SLOT_CNT];
 	struct source sources[2 + 2 * ENTRANCE_SLOT_CNT];
 	unsigned source_cnt;
+	struct served_name names[LISTENERS_MAX];
+	unsigned name_cnt;
 	int stop_fd;
 	pthread_t thread;
 	bool has_thread;
@@ -109,6 +120,46 @@ static void report_certs(const struct secrets *all, struct source *s)
 	reporter_set_certs(&list);
 }
 
+/* Returns false if the certificate lacks a name that the one in use has. */
+static bool check_names(const struct secrets *all, struct source *s)
+{
+	bool may_load = true;
+
+	for (const struct served_name *n = all->names; n < all->names + all->name_cnt; n++) {
+		if (n->slot != s->slot || !may_load ||
+		    certificate_is_for(&s->last.texts[0], n->host))
+			continue;
+		may_load = !certificate_slot_is_for(s->slot, n->host);
+		if (!may_load || !n->is_guessed)
+			snprintf(s->mismatch, sizeof(s->mismatch),
+				 "%.100s is not a certificate for the advertised host %.64s, so %s",
+				 s->paths[0], n->host,
+				 may_load ? "clients reject it" : "the previous one stays in use");
+	}
+	return may_load;
+}
+
+/* Returns an error message, or NULL. */
+static const char *set_certificate(const struct secrets *all, struct source *s)
+{
+	const char *fault = certificate_check(&s->last.texts[0], &s->last.texts[1]);
+	const char *mismatch = "";
+
+	if (fault)
+		return fault;
+	*s->mismatch = '\0';
+	if (check_names(all, s))
+		fault = certificate_set(s->slot, &s->last.texts[0], &s->last.texts[1]);
+	else
+		fault = "the certificate lacks the advertised host";
+	if (!fault && *s->mismatch)
+		fprintf(stderr, "topicfs %s: %s\n", all->name, s->mismatch);
+	for (unsigned i = 0; i < all->source_cnt && !*mismatch; i++)
+		mismatch = all->sources[i].mismatch;
+	reporter_set_mismatch(mismatch);
+	return fault;
+}
+
 /* Returns false after printing an error. */
 static bool apply(const struct secrets *all, struct source *s, bool is_reload)
 {
@@ -125,7 +176,7 @@ static bool apply(const struct secrets *all, struct source *s, bool is_reload)
 	if (r->err) {
 		snprintf(why, sizeof(why), "cannot read %s: %s", r->failed, strerror(-r->err));
 	} else if (s->kind == SOURCE_CERTIFICATE) {
-		text = certificate_set(s->slot, &r->texts[0], &r->texts[1]);
+		text = set_certificate(all, s);
 		if (text)
 			snprintf(why, sizeof(why), "%s, %s: %s", s->paths[0], s->paths[1], text);
 	} else if (s->kind == SOURCE_CLIENT_CA) {
@@ -260,6 +311,31 @@ static bool load_policy(struct secrets *all, const struct program_options *o)
 	return !r;
 }
 
+static void add_name(struct secrets *all, const char *host, const struct entrance *e,
+		     bool is_guessed)
+{
+	const struct word bare = word_trim(word_of(host), "[]");
+	struct served_name *n = &all->names[all->name_cnt];
+
+	if (!bare.len || !e->has_tls)
+		return;
+	*n = (struct served_name){ .slot = e->certificate_slot, .is_guessed = is_guessed };
+	snprintf(n->host, sizeof(n->host), "%.*s", (int)bare.len, bare.text);
+	all->name_cnt++;
+}
+
+static void find_names(struct secrets *all, const struct program_options *o)
+{
+	const char *passed = o->listen ? getenv(LISTENERS_ADVERTISED_ENV) : NULL;
+	struct advertised a;
+
+	if (passed && endpoint_parse_advertised(passed, &a))
+		add_name(all, a.host, all->entrances, true);
+	for (unsigned i = 0; !o->listen && i < o->listeners.cnt; i++)
+		add_name(all, o->listeners.v[i].advertised.host,
+			 secrets_entrance(all, o->listeners.v[i].name), false);
+}
+
 static bool load_all(struct secrets *all, const struct program_options *o)
 {
 	bool needs_thread;
@@ -271,6 +347,7 @@ static bool load_all(struct secrets *all, const struct program_options *o)
 					 .paths = { o->client_ca } });
 	if (!load_policy(all, o))
 		return false;
+	find_names(all, o);
 	add_source(all,
 		   (struct source){ SOURCE_OIDC_CA, .paths = { all->policy.oidc[OIDC_CA_FILE] } });
 	needs_thread = all->provider;
