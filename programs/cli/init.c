@@ -1,7 +1,7 @@
 /* `topicfs init`: turns hosts into node IDs and ports, and prints the next steps. */
 #include "daemon/config/commands.h"
 #include "lib/base/word_parse.h"
-#include "programs/cli/init_files.h"
+#include "programs/cli/init_hosts.h"
 #include "programs/client/secret_file.h"
 
 #include <stdlib.h>
@@ -51,6 +51,11 @@ static int take_old_broker(struct init_plan *plan, struct word line, char ret_me
 		return sentence_refuse(ret_message,
 				       INIT_LIST ": expected ID@HOST:PORT, not '%.100s'", text);
 	b.node = e.node;
+	b.place = b.port - INIT_BROKER_PORT;
+	for (unsigned i = 0; i < plan->cnt; i++)
+		if (plan->brokers[i].node == b.node)
+			return sentence_refuse(ret_message, INIT_LIST " lists broker %u twice",
+					       b.node);
 	return append(plan, &b, ret_message);
 }
 
@@ -61,7 +66,7 @@ static int read_old_brokers(struct init_plan *plan, char ret_message[SENTENCE_MA
 
 	if (r)
 		sentence_refuse(ret_message,
-				"cannot read " INIT_LIST ": %s; use --add in the directory that "
+				"cannot read " INIT_LIST ": %s; run this in the directory that "
 				"has the cluster's " INIT_ADMIN,
 				strerror(-r));
 	for (struct word rest = word_skip_bom(word_of_buf(&file)); !r && rest.len;) {
@@ -78,7 +83,7 @@ static int read_old_brokers(struct init_plan *plan, char ret_message[SENTENCE_MA
 static int take_host(struct init_plan *plan, const char *host, char ret_message[SENTENCE_MAX])
 {
 	bool is_bare_ipv6 = *host != '[' && strchr(host, ':');
-	struct init_broker b = { .node = 1 };
+	struct init_broker b = { .node = 1, .is_chosen = true };
 	char text[2 * ADDRESS_NAME_MAX];
 
 	snprintf(text, sizeof(text), is_bare_ipv6 ? "[%s]:%u" : "%s:%u", host, INIT_BROKER_PORT);
@@ -87,14 +92,14 @@ static int take_host(struct init_plan *plan, const char *host, char ret_message[
 				       "invalid host '%.100s': expected the IP address or the name "
 				       "of one machine, without a port",
 				       host);
-	for (const struct init_broker *o = plan->brokers; o < plan->brokers + plan->cnt; o++) {
+	for (struct init_broker *o = plan->brokers; o < plan->brokers + plan->cnt; o++) {
 		if (o->is_loopback != b.is_loopback)
 			return sentence_refuse(ret_message,
 					       "%s and %s cannot reach each other, because only "
 					       "one of them is a loopback address",
 					       o->host, b.host);
 		b.node = MAX(b.node, o->node + 1);
-		if (!strcasecmp(o->host, b.host))
+		if (init_is_same_machine(o, &b))
 			b.port = MAX(b.port, o->port + 1);
 	}
 	b.place = b.port - INIT_BROKER_PORT;
@@ -103,51 +108,97 @@ static int take_host(struct init_plan *plan, const char *host, char ret_message[
 	return append(plan, &b, ret_message);
 }
 
+static int take_node(struct init_plan *plan, const char *text, char ret_message[SENTENCE_MAX])
+{
+	uint64_t node = 0;
+
+	word_parse_uint(word_of(text), INT32_MAX, &node);
+	for (struct init_broker *b = plan->brokers; b < plan->brokers + plan->cnt; b++) {
+		if (b->node != node)
+			continue;
+		if (plan->mode == INIT_REPLACE && b->place >= INIT_BROKERS_PER_HOST)
+			return sentence_refuse(
+				ret_message, INIT_LIST ": topicfs init has not chosen the port %u",
+				b->port);
+		b->is_chosen = true;
+		return 0;
+	}
+	return sentence_refuse(ret_message, INIT_LIST " has no broker with the node ID '%.100s'",
+			       text);
+}
+
+static void print_renewal(const struct init_plan *plan)
+{
+	puts("Copy the files into each broker's directory. No restart is needed:");
+	for (const struct init_broker *b = plan->brokers; b < plan->brokers + plan->cnt; b++)
+		if (b->is_chosen)
+			printf("  scp -r " INIT_RENEWED "/%u/* %s:%u/\n", b->node, b->host,
+			       b->node);
+	puts("Then delete the directory " INIT_RENEWED ", because it has the brokers' keys.");
+}
+
 static void print_steps(const struct init_plan *plan)
 {
-	const struct init_broker *first = plan->brokers + plan->old_cnt;
 	const struct init_broker *end = plan->brokers + plan->cnt;
 
+	if (plan->mode == INIT_REPLACE)
+		puts("First replace each new broker.conf with that of a surviving broker, and "
+		     "repeat "
+		     "any edits of options.");
 	puts("Copy each numbered directory to its host, and start the broker there:");
-	for (const struct init_broker *b = first; b < end; b++)
-		printf("  topicfs broker --dir %u    # %s, ports %u (brokers), %u (HTTPS), %u "
-		       "(Kafka)\n",
-		       b->node, b->host, b->port, INIT_HTTP_PORT + b->place,
-		       INIT_KAFKA_PORT + b->place);
-	if (!plan->old_cnt) {
+	for (const struct init_broker *b = plan->brokers; b < end; b++)
+		if (b->is_chosen)
+			printf("  topicfs broker --dir %u    # %s, ports %u (brokers), %u (HTTPS), "
+			       "%u (Kafka)\n",
+			       b->node, b->host, b->port, INIT_HTTP_PORT + b->place,
+			       INIT_KAFKA_PORT + b->place);
+	if (plan->mode == INIT_NEW)
 		puts("Keep the directory " INIT_ADMIN " secret. To check the cluster:\n"
 		     "  . " INIT_ADMIN "/env && topicfs health --print-ok");
+	if (plan->mode != INIT_ADD)
 		return;
-	}
 	puts("Then admit it to the cluster:\n  . " INIT_ADMIN "/env");
-	for (const struct init_broker *b = first; b < end; b++)
+	for (const struct init_broker *b = plan->brokers + plan->old_cnt; b < end; b++)
 		printf("  echo 'add %u@%s:%u' | topicfs file write cluster/control\n", b->node,
 		       b->host, b->port);
 }
 
 int cmd_init(int argc, char **argv)
 {
+	static const char *const options[] = { [INIT_ADD] = "--add",
+					       [INIT_REPLACE] = "--replace",
+					       [INIT_RENEW] = "--renew" };
 	static struct init_plan plan;
 	char message[SENTENCE_MAX];
 	int option_cnt = 0, r;
-	bool adds = false;
 
 	for (int i = 1; i < argc; i++) {
 		option_cnt += *argv[i] == '-';
-		adds |= !strcmp(argv[i], "--add");
+		for (enum init_mode m = INIT_ADD; m <= INIT_RENEW; m++)
+			plan.mode = strcmp(argv[i], options[m]) ? plan.mode : m;
 	}
-	if (option_cnt != adds || argc - option_cnt < 2) {
-		fputs("Usage: topicfs init [--add] HOST...\nTry 'topicfs init --help'.\n", stderr);
+	if (option_cnt != (plan.mode != INIT_NEW) ||
+	    (argc - option_cnt < 2 && plan.mode != INIT_RENEW)) {
+		fputs("Usage: topicfs init [--add] HOST...|--replace ID...|--renew [ID]...\n"
+		      "Try 'topicfs init --help'.\n",
+		      stderr);
 		return EXIT_USAGE;
 	}
-	r = adds ? read_old_brokers(&plan, message) : 0;
+	r = plan.mode == INIT_NEW ? 0 : read_old_brokers(&plan, message);
+	for (unsigned i = 0; i < plan.cnt; i++)
+		plan.brokers[i].is_chosen = argc == 2;
 	for (int i = 1; !r && i < argc; i++)
-		r = *argv[i] == '-' ? 0 : take_host(&plan, argv[i], message);
+		if (*argv[i] != '-')
+			r = (plan.mode >= INIT_REPLACE ? take_node : take_host)(&plan, argv[i],
+										message);
 	r = r ?: init_write(&plan, message);
 	if (r) {
 		fprintf(stderr, "topicfs init: %s\n", message);
 		return EXIT_FAILURE;
 	}
-	print_steps(&plan);
+	if (plan.mode == INIT_RENEW)
+		print_renewal(&plan);
+	else
+		print_steps(&plan);
 	return EXIT_SUCCESS;
 }

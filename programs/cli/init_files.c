@@ -51,7 +51,7 @@ static int write_text(struct writer *w, const char *path, int flags, mode_t mode
 
 static int create(struct writer *w, const char *dir, const char *name, mode_t mode)
 {
-	char path[2 * NAME_LEN];
+	char path[3 * NAME_LEN];
 
 	snprintf(path, sizeof(path), "%s/%s", dir, name);
 	return write_text(w, path, O_CREAT | O_EXCL, mode);
@@ -136,7 +136,7 @@ static void put_entry(struct buf *out, const struct init_broker *b, const char *
 static int write_options(struct writer *w, const struct init_broker *b, const char *dir)
 {
 	/* A gateway listens on an address, and a name may have another one on its own host. */
-	const char *local = b->has_name ? "0.0.0.0" : b->host;
+	const char *local = b->has_name ? "[::]" : b->host;
 	const struct init_plan *plan = w->plan;
 
 	buf_printf(&w->text,
@@ -147,9 +147,9 @@ static int write_options(struct writer *w, const struct init_broker *b, const ch
 		   "--data data\n--mount mnt\n\n--node %u\n--listen %s:%u\n--cluster ",
 		   b->node, b->host, b->port);
 	/* A broker admits those that it lists, so added brokers must not list each other. */
-	for (unsigned i = 0; i < (plan->old_cnt ?: plan->cnt - 1); i++)
+	for (unsigned i = 0; i < (plan->mode == INIT_ADD ? plan->old_cnt : plan->cnt - 1); i++)
 		put_entry(&w->text, &plan->brokers[i], ",");
-	put_entry(&w->text, plan->old_cnt ? b : &plan->brokers[plan->cnt - 1], "\n");
+	put_entry(&w->text, plan->mode == INIT_ADD ? b : &plan->brokers[plan->cnt - 1], "\n");
 	buf_printf(&w->text, "--certs certs\n\n--http %s:%u\n--kafka %s:%u\n--advertise %s:%u\n",
 		   local, INIT_HTTP_PORT + b->place, local, INIT_KAFKA_PORT + b->place, b->host,
 		   INIT_KAFKA_PORT + b->place);
@@ -222,15 +222,19 @@ static int issue(struct writer *w, const struct init_broker *b, const char *auth
 
 static int write_broker(struct writer *w, const struct init_broker *b)
 {
-	char dir[NAME_LEN], certs[NAME_LEN];
+	const bool renews = w->plan->mode == INIT_RENEW;
+	char id[NAME_LEN], dir[NAME_LEN], certs[2 * NAME_LEN];
 	int r;
 
-	snprintf(dir, sizeof(dir), "%u", b->node);
-	snprintf(certs, sizeof(certs), "%u/certs", b->node);
-	r = mkdir(certs, 0700) ? fail(w, certs, -errno) : 0;
-	r = r ?: issue(w, b, CLUSTER_AUTHORITY, certs, dir);
-	r = r ?: copy_authority(w, CLUSTER_AUTHORITY "/ca.pem", certs);
+	snprintf(id, sizeof(id), "%u", b->node);
+	snprintf(dir, sizeof(dir), "%s%u", renews ? INIT_RENEWED "/" : "", b->node);
+	snprintf(certs, sizeof(certs), "%s/certs", dir);
+	r = (renews && mkdir(dir, 0700)) || mkdir(certs, 0700) ? fail(w, certs, -errno) : 0;
+	r = r ?: issue(w, b, CLUSTER_AUTHORITY, certs, id);
 	r = r ?: issue(w, b, GATEWAY_AUTHORITY, dir, "gateway");
+	if (renews)
+		return r;
+	r = r ?: copy_authority(w, CLUSTER_AUTHORITY "/ca.pem", certs);
 	r = r ?: write_tokens(w, dir);
 	r = r ?: write_settings(w, dir);
 	/* This file is the last, so a broker cannot start from an incomplete directory. */
@@ -244,8 +248,10 @@ static int write_all(struct writer *w)
 	const struct init_plan *plan = w->plan;
 	int r = plan->old_cnt ? 0 : write_admin(w);
 
-	for (unsigned i = plan->old_cnt; !r && i < plan->cnt; i++)
-		r = write_broker(w, &plan->brokers[i]);
+	for (unsigned i = 0; !r && i < plan->cnt; i++)
+		r = plan->brokers[i].is_chosen ? write_broker(w, &plan->brokers[i]) : 0;
+	if (plan->mode >= INIT_REPLACE)
+		return r;
 	if (!r && plan->old_cnt)
 		r = extend_environment(w);
 	/* An editor may have left the last line without a newline. */
@@ -257,13 +263,23 @@ static int write_all(struct writer *w)
 
 int init_write(const struct init_plan *plan, char ret_message[SENTENCE_MAX])
 {
+	static const char *const remedies[] = {
+		[INIT_NEW] =
+			"use an empty directory for a new cluster, or --add for another broker",
+		[INIT_ADD] = "move it away, or list its broker in " INIT_LIST,
+		[INIT_REPLACE] = "move it away",
+		[INIT_RENEW] = "delete it once its files are installed",
+	};
 	struct writer w = { .plan = plan, .message = ret_message };
 	char names[1 + BROKERS_MAX][NAME_LEN] = { INIT_ADMIN };
 	unsigned cnt = !plan->old_cnt, made = 0;
 	int r;
 
-	for (unsigned i = plan->old_cnt; i < plan->cnt; i++)
-		snprintf(names[cnt++], NAME_LEN, "%u", plan->brokers[i].node);
+	if (plan->mode == INIT_RENEW)
+		snprintf(names[cnt++], NAME_LEN, INIT_RENEWED);
+	for (unsigned i = 0; plan->mode != INIT_RENEW && i < plan->cnt; i++)
+		if (plan->brokers[i].is_chosen)
+			snprintf(names[cnt++], NAME_LEN, "%u", plan->brokers[i].node);
 	while (made < cnt && !mkdir(names[made], 0700))
 		made++;
 	if (made == cnt)
@@ -272,10 +288,7 @@ int init_write(const struct init_plan *plan, char ret_message[SENTENCE_MAX])
 		r = fail(&w, names[made], -errno);
 	else
 		r = sentence_fail(ret_message, -EEXIST, "./%s exists, and is never overwritten; %s",
-				  names[made],
-				  plan->old_cnt ? "move it away, or list its broker in " INIT_LIST
-						: "use an empty directory for a new cluster, or "
-						  "--add for another broker");
+				  names[made], remedies[plan->mode]);
 	while (r && made--)
 		if (paths_remove(names[made]))
 			fprintf(stderr, "topicfs init: cannot remove the incomplete ./%s: %s\n",

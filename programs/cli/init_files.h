@@ -23,15 +23,25 @@ struct init_broker {
 	unsigned port, place;		 /* `place` is added to the gateways' ports */
 	char host[ADDRESS_NAME_MAX + 1]; /* an IPv6 address has brackets */
 	bool has_name, is_loopback;
+	bool is_chosen; /* it gets a directory */
+	/* init_hosts.c */
+	bool is_resolved, is_here;
+	struct address_list addresses;
 };
 
+/* --renew writes the brokers' directories into this one. */
+#define INIT_RENEWED "renewed"
+
+enum init_mode { INIT_NEW, INIT_ADD, INIT_REPLACE, INIT_RENEW };
+
 struct init_plan {
+	enum init_mode mode;
 	struct init_broker brokers[BROKERS_MAX];
 	unsigned cnt;
 	unsigned old_cnt; /* the first brokers already exist; 0 for a new cluster */
 };
 
-/* Creates the directory of each new broker, and admin for a new cluster. Fails if any of them
+/* Creates the directory of each chosen broker, and admin for a new cluster. Fails if any of them
  * exists. After a failure, none of the new directories remains. */
 MUST_CHECK int init_write(const struct init_plan *plan, char ret_message[SENTENCE_MAX]);
 

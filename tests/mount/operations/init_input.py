@@ -2,8 +2,11 @@
 # `topicfs init` rejects mistakes with their cause, never overwrites a file, and leaves nothing
 # behind after a failure. It accepts host names and IPv6 addresses.
 import resource
+import shutil
+import ssl
 from pathlib import Path
 
+from links import enter_network
 from t import *
 
 HOME = Path(CASE_DIR, "home")
@@ -40,8 +43,10 @@ def names_in(path: str) -> str:
                cwd=HOME).decode().splitlines()[1].strip()
 
 
+# No name server is reachable there.
+enter_network()
 HOME.mkdir()
-for usage in (), ("--add",), ("--force", "a"):
+for usage in (), ("--add",), ("--force", "a"), ("--replace",), ("--add", "--renew", "1"):
     fails("Usage: topicfs init", *usage, status=2)
 for host in ("", "10.0.0.256", "10.0.0", "a:9311", "a,b", "1@a", "https://a", "0.0.0.0", "::",
              "a b", "a\n--anonymous", "$(id)", "a." * 200 + "a"):
@@ -58,11 +63,40 @@ fails("./2 exists", "a", "b")
 assert_eq(0, init("db1.example.org.", "fd00:0::2", "DB1.example.org", umask=0).returncode)
 for name in "1", "admin", "1/tokens", "1/gateway.key", "admin/password":
     assert_eq(0, (HOME / name).stat().st_mode & 0o077, name)
-assert {"--kafka 0.0.0.0:9092", "--advertise db1.example.org:9092"} <= set(options(1))
+assert {"--kafka [::]:9092", "--advertise db1.example.org:9092"} <= set(options(1))
 assert {"--listen [fd00::2]:9311", "--http [fd00::2]:8443"} <= set(options(2))
-assert {"--listen DB1.example.org:9312", "--http 0.0.0.0:8444"} <= set(options(3))
+assert {"--listen DB1.example.org:9312", "--http [::]:8444"} <= set(options(3))
 assert_eq("DNS:db1.example.org", names_in("1/gateway.pem"))
 assert_eq("IP Address:FD00:0:0:0:0:0:0:2", names_in("2/certs/2.pem"))
+described = run("openssl x509 -in 1/gateway.pem -noout -dates -text", cwd=HOME).decode()
+begin, end = map(ssl.cert_time_to_seconds, re.findall("not[BA].*=(.*)", described))
+assert end - begin + 1 == 825 * 86400 and "TLS Web Server Authentication" in described, described
+assert b"Authority Key" not in run("openssl x509 -in admin/ca.pem -noout -text", cwd=HOME)
+
+fails("./3 exists", "--replace", "3")
+for node in "4", "0", "db1.example.org":
+    fails("has no broker", "--replace", node)
+lost = options(3)
+shutil.rmtree(HOME / "3")
+old = files()
+assert "surviving broker" in init("--replace", "3").stdout
+assert_eq(lost, options(3))
+assert_eq(0, init("--renew", "2").returncode)
+assert all(files()[path] == text for path, text in old.items())
+assert_eq({"2/gateway.pem", "2/gateway.key", "2/certs/2.pem", "2/certs/2.key"},
+          {str(path.relative_to(HOME / "renewed")) for path in HOME.glob("renewed/**/*.*")})
+fails("./renewed exists", "--renew")
+
+# An authority as 0.5.0 wrote it.
+os.mkdir(HOME / "ca")
+run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout ca/ca.key -out "
+    "ca/ca.pem -subj /CN=topicfs -addext authorityKeyIdentifier=DER:3000", cwd=HOME)
+run(TOPICFS, "cert", "ca", "1@a", cwd=HOME)
+run(TOPICFS, "cert", "--reissue", "ca", cwd=HOME)
+assert b"Authority Key" not in run("openssl x509 -in ca/ca.pem -noout -text", cwd=HOME)
+run("openssl verify -check_ss_sig -CAfile ca/ca.pem ca/1.pem", cwd=HOME)
+run(TOPICFS, "cert", "--reissue", "1/certs", cwd=HOME, status=1)
+
 fails("./admin exists", "a")
 fails("File too large", "--add", "a", preexec_fn=limit_file_size)
 (HOME / "4").mkdir()
