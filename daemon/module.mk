@@ -39,7 +39,8 @@ FOLDERS += daemon/tiering
 daemon/tiering_SRC := tiering.c tiering_collect.c tiering_job.c tiering_local.c tiering_plan.c \
 	tiering_offsets.c tiering_reader.c tiering_report.c tiering_snapshot.c tiering_trim.c \
 	tiering_upload.c tiering_check.c tiering_floor.c tiering_flush.c tiering_marker.c \
-	tiering_notice.c tiering_repair.c tiering_salvage.c tiering_batches.c
+	tiering_notice.c tiering_repair.c tiering_salvage.c tiering_batches.c \
+	tiering_backup.c tiering_backup_leader.c
 daemon/tiering_USES := store store/tier raft/metadata daemon/coordinators/core replication \
 	daemon/core daemon/coordinators/producers
 daemon/tiering_CHECKS := tier_rules tiered tier_restore lost_objects take_over \
@@ -74,8 +75,8 @@ daemon/cluster_USES := daemon/config/version.h raft/metadata/versions lib/protoc
 	raft/core raft/metadata replication fusefs raft/metalog daemon/core \
 	daemon/coordinators/groups daemon/coordinators/producers daemon/coordinators/transactions \
 	daemon/access lib/record
-daemon/cluster_CHECKS := probation_rules cluster_relay cluster known cluster_prepare_stop streaming \
-	transaction_rules mount_restricted replica_rules address_rules key_erasure_rules
+daemon/cluster_CHECKS := probation_rules cluster_relay cluster known cluster_prepare_stop \
+	streaming transaction_rules mount_restricted replica_rules address_rules key_erasure_rules
 
 # The Kafka requests that the broker serves on its socket.
 FOLDERS += daemon/kafka
@@ -169,7 +170,7 @@ daemon/process_SRC := covered.c gateway_process.c listener.c loop.c mirror_proce
 	output_job.c signals.c thin_mount.c wake_set.c
 daemon/process_USES := lib/quota lib/protocol lib/io programs/bucket/client lib/net fusefs daemon \
 	programs/client replication/part_cursor.h programs/mirror/core programs/bridge \
-	programs/cli programs/offline
+	programs/cli programs/offline raft/metalog/quorum.h
 daemon/process_CHECKS := service_stop relay_replays cluster_slow_disk data_made mixed \
 	service_stopped
 

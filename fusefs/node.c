@@ -51,6 +51,7 @@ const struct fixed_node fixed_nodes[] = {
 	{ NODE_CLUSTER, NODE_VERIFIERS, "cluster/verifiers", false },
 	{ NODE_CLUSTER, NODE_STATS, "cluster/stats", false },
 	{ NODE_CLUSTER, NODE_SETTINGS, "cluster/settings", false },
+	{ NODE_CLUSTER, NODE_BACKUP, "cluster/backup", false },
 	{ 0 },
 };
 
@@ -146,7 +147,7 @@ bool node_find(struct fs *fs, uint64_t nodeid, struct where *ret)
 	}
 	if (nodeid < NODE_FIXED_END || nodeid == NODE_OVERRIDES || nodeid == NODE_PLAN ||
 	    node_is_access(nodeid) || nodeid == NODE_USAGE || nodeid == NODE_VERIFIERS ||
-	    nodeid == NODE_LINKS || nodeid == NODE_SETTINGS ||
+	    nodeid == NODE_LINKS || nodeid == NODE_SETTINGS || nodeid == NODE_BACKUP ||
 	    (nodeid >= NODE_TRASH && nodeid <= NODE_STATS)) {
 		ret->kind = (enum node_kind)nodeid;
 		return nodeid != 0;

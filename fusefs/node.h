@@ -109,6 +109,7 @@ enum node_kind {
 	NODE_GROUP_LIST, /* the two files of lib/protocol/group_list.h */
 	NODE_GROUP_SHARDS,
 	NODE_REDRIVE, /* topics/T/redrive */
+	NODE_BACKUP,  /* a fixed file */
 };
 static_assert(NODE_DIR_END <= NODE_DATA, "directories and files have separate kinds");
 

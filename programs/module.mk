@@ -112,7 +112,7 @@ programs/offline_CHECKS := test_verify dump_records verify_flips
 # Small subcommands: top, bench, cert, reload and starting a gateway.
 FOLDERS += programs/cli
 programs/cli_SRC := bench.c cert.c child.c file.c gateway.c outage.c pipe.c pipe_command.c \
-	find_mount.c health.c init.c init_files.c init_hosts.c reach.c terminal.c \
+	backup.c find_mount.c health.c init.c init_files.c init_hosts.c reach.c terminal.c \
 	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c sandbox.c \
 	sandbox_keeper.c top.c top_stats.c work.c work_commit.c \
 	work_job.c work_queue.c work_run.c child_errors.c batch.c once.c

@@ -72,7 +72,7 @@ static void scan(struct broker *b, struct health *h)
 	misplaced_health(&b->front.misplaced, &b->host, h);
 	trash_health(&b->trash, h);
 	check_logins(b, h);
-	shared_settings_health(&b->host, h);
+	shared_settings_health(&b->shared, h);
 	tiering_health(b->host.tiering, h);
 	follower_health(b->follower, h);
 	mirrors_health(b->host.mirrors, h);

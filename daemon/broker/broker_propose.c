@@ -83,6 +83,14 @@ static bool enables_tiering(struct metadata_cmd *cmd, const struct metadata_topi
 	return c && topic_change_needs_tiering(c) && !(t && t->own.remote_storage);
 }
 
+static bool starts_to_inherit_tiering(const struct metadata *md, struct metadata_cmd *cmd)
+{
+	const struct setting_change *c = find_change(cmd, TOPIC_REMOTE_STORAGE);
+
+	return metadata_tiers_by_default(md) &&
+	       (c ? c->reset : cmd->kind == METADATA_CREATE || cmd->kind == METADATA_CREATE_SET);
+}
+
 /* The state machine must know whether a tiered topic is compacted, so the default becomes the
  * topic's own policy. */
 static void add_default_policy(const struct broker *b, struct metadata_cmd *cmd,
@@ -97,6 +105,27 @@ static void add_default_policy(const struct broker *b, struct metadata_cmd *cmd,
 	if (!c)
 		c = &cmd->changes[cmd->change_cnt++];
 	*c = (struct setting_change){ .setting = TOPIC_CLEANUP_POLICY, .num = policy };
+	if (cmd->kind == METADATA_CREATE)
+		cmd->kind = METADATA_CREATE_SET;
+}
+
+/* A tiered topic without its own policy deletes, which would lose the keys of a compacted one. */
+static int check_inherited_policies(struct broker *b, char ret_message[SENTENCE_MAX])
+{
+	const int64_t policy = b->host.topic_defaults.cleanup_policy;
+	const struct metadata_topic *t;
+
+	for (uint32_t i = 0; (t = metadata_topic_at(host_metadata(&b->host), i)); i++)
+		if (policy != CLEANUP_DELETE && !t->remote && !t->own.set[TOPIC_CLEANUP_POLICY] &&
+		    !t->own.set[TOPIC_REMOTE_STORAGE] &&
+		    !host_stored_topic(&b->host, t->id)->internal)
+			return sentence_refuse(
+				ret_message,
+				"a tiered topic cannot inherit log.cleanup.policy=%s; "
+				"first set cleanup.policy on %.150s, or purge it if it is "
+				"in the trash",
+				topic_cleanup_choices[policy], t->name);
+	return 0;
 }
 
 static int prepare_tiering(struct broker *b, struct metadata_cmd *cmd,
@@ -105,14 +134,16 @@ static int prepare_tiering(struct broker *b, struct metadata_cmd *cmd,
 	const struct metadata_topic *t =
 		metadata_find_topic_id(host_metadata(&b->host), cmd->topic_id);
 	bool enables = enables_tiering(cmd, t);
+	bool enables_all =
+		cmd->kind == METADATA_OVERRIDES && cmd->overrides.values[OVERRIDE_REMOTE_STORAGE];
 
-	if (enables && !b->host.bucket)
+	if ((enables || enables_all) && !b->host.bucket)
 		return sentence_refuse(ret_message,
 				       "remote.storage.enable=true requires the broker setting "
 				       "remote.storage.url");
-	if (enables || (t && t->remote))
+	if (enables || (t && t->remote) || starts_to_inherit_tiering(host_metadata(&b->host), cmd))
 		add_default_policy(b, cmd, t);
-	return 0;
+	return enables_all ? check_inherited_policies(b, ret_message) : 0;
 }
 
 /* Restricts the placement of new partitions if so many brokers are down that they could get half of

@@ -14,6 +14,8 @@ void broker_settings_refresh(struct broker *b)
 	b->host.static_config = c;
 	config_default_compression(&c, metadata_default_compression(md));
 	config_default_storage(&c, metadata_default_storage(md));
+	/* Only the metadata decides this default; see seed_tiering(). */
+	c.remote_storage = false;
 	config_topic_defaults(&c, &b->topic_defaults);
 	config_override(&c, metadata_find_overrides(md, 0));
 	config_override(&c, metadata_find_overrides(md, b->host.options->node));

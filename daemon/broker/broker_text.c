@@ -292,6 +292,9 @@ int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf
 		if (b->host.cluster)
 			cluster_put_plan(b->host.cluster, out);
 		break;
+	case BE_TEXT_BACKUP:
+		r = tiering_backup_text(b->host.tiering, out);
+		break;
 	case BE_TEXT_METRICS:
 		broker_metrics(b, out);
 		break;

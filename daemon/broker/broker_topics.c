@@ -103,6 +103,7 @@ void broker_topic_config(struct broker *b, const struct metadata_topic *mt,
 	topic_config_merge(&mt->own, defaults, mt->partition_cnt, ret);
 	if (!mt->own.set[TOPIC_SYNC])
 		ret->sync = b->host.topic_defaults.sync;
+	ret->remote_storage &= mt->remote != NULL;
 	/* See add_default_policy() in broker_propose.c. */
 	if (mt->remote)
 		ret->cleanup_policy = mt->own.cleanup_policy;

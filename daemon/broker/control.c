@@ -44,7 +44,7 @@ struct control {
 	unsigned job_cnt; /* number of add, drain, rebalance, remove and spread lines */
 	struct kafka_place kafka;
 	bool has_kafka;
-	bool starts_audit, repairs_store;
+	bool starts_audit, repairs_store, backs_up;
 	struct metadata_cmd settings; /* the logins and set lines */
 	bool prepares_stop;
 	enum stop_request stop;
@@ -224,6 +224,12 @@ static int repair_store(struct control *c, char **args)
 {
 	c->repairs_store = true;
 	return check_cluster(c, ACL_ALTER);
+}
+
+static int backup(struct control *c, char **args)
+{
+	c->backs_up = true;
+	return check_cluster(c, ACL_CLUSTER_ACTION);
 }
 
 static int flush(struct control *c, char **args)
@@ -539,6 +545,7 @@ static const struct control_command {
 } commands[] = {
 	{ "add", 1, "add ID@HOST:PORT", add },
 	{ "audit", 1, "audit start", audit },
+	{ "backup", 0, "backup", backup },
 	{ "create", 1, "create TOPIC [NAME=VALUE]...", reject_create },
 	{ "delete-records", 3, "delete-records TOPIC PARTITION OFFSET|latest", delete_records },
 	{ "drain", 1, "drain ID", drain },
@@ -705,6 +712,8 @@ int be_cluster_control(struct host *host, const struct be_caller *caller, const 
 	if (word_starts_with(lines, "reassign "))
 		c.job.revision = revision_take(&lines);
 	err = do_lines(&c, lines.text, lines.len);
+	if (!err && c.backs_up)
+		err = tiering_backup(host->tiering, why);
 	if (!err && c.settings.override_mask)
 		err = change_settings(&c, token);
 	if (!err && c.repairs_store)

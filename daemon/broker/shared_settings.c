@@ -12,16 +12,43 @@ static void retry_later(struct shared_settings *s)
 	timer_arm(&s->host->timers, &s->retry, s->host->mono_us / 1000 + BACKOFF_LONG_MS);
 }
 
+static bool is_tiering_unset(const struct host *host)
+{
+	return host->options->config.remote_storage && !host_is_mount(host) &&
+	       !host->options->bucket &&
+	       !(metadata_find_overrides(host_metadata(host), 0)->set >> OVERRIDE_REMOTE_STORAGE &
+		 1);
+}
+
 static void on_reported(struct completion *token, int err, const struct be_why *why)
 {
 	struct shared_settings *s = CONTAINER_OF(token, struct shared_settings, reported);
 
 	s->is_reporting = false;
-	if (err)
+	if (err || is_tiering_unset(s->host))
 		retry_later(s);
 }
 
-void shared_settings_report(struct shared_settings *s)
+/* A static remote.storage.enable=true becomes a dynamic setting. A broker that later starts with an
+ * outdated file then cannot turn the backup off, and a restored cluster keeps it on. */
+static void seed_tiering(struct shared_settings *s)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES,
+				    .override_mask = 1ULL << OVERRIDE_REMOTE_STORAGE,
+				    .overrides = { .set = 1ULL << OVERRIDE_REMOTE_STORAGE,
+						   .values[OVERRIDE_REMOTE_STORAGE] = true } };
+	struct be_why why = { 0 };
+
+	if (s->is_reporting || !is_tiering_unset(s->host))
+		return;
+	s->is_reporting = host_propose(s->host, &cmd, &s->reported, &why) == -EINPROGRESS;
+	snprintf(s->tiering_failure, sizeof(s->tiering_failure), "%.*s", SENTENCE_MAX - 1,
+		 why.text);
+	if (!s->is_reporting)
+		retry_later(s);
+}
+
+static void report_static(struct shared_settings *s)
 {
 	struct host *host = s->host;
 	struct metadata_cmd cmd = { .kind = METADATA_STATIC_SETTINGS, .node = host->options->node };
@@ -35,6 +62,12 @@ void shared_settings_report(struct shared_settings *s)
 	s->is_reporting = host_propose(host, &cmd, &s->reported, NULL) == -EINPROGRESS;
 	if (!s->is_reporting)
 		retry_later(s);
+}
+
+void shared_settings_report(struct shared_settings *s)
+{
+	report_static(s);
+	seed_tiering(s);
 }
 
 static void on_retry(struct timer *timer)
@@ -108,8 +141,9 @@ void shared_settings_log(const struct host *host, const struct config *before)
 	buf_fini(&text);
 }
 
-void shared_settings_health(const struct host *host, struct health *h)
+void shared_settings_health(const struct shared_settings *s, struct health *h)
 {
+	const struct host *host = s->host;
 	const struct metadata *md = host_metadata(host);
 	const struct broker_overrides *dynamic = metadata_find_overrides(md, host->options->node);
 	struct broker_overrides own, actual;
@@ -118,6 +152,12 @@ void shared_settings_health(const struct host *host, struct health *h)
 
 	if (!host->ready || host->options->bucket)
 		return;
+	if (is_tiering_unset(host) && *s->tiering_failure) {
+		health_report(h, HEALTH_SETTING_IGNORED, HEALTH_SELF, 0,
+			      "its remote.storage.enable=true is not in effect: %s",
+			      s->tiering_failure);
+		return;
+	}
 	config_shared(&host->config, &actual);
 	ignored = overrides_differences(&own, &actual);
 	/* A dynamic setting is meant to replace a default. */

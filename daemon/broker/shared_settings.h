@@ -14,6 +14,7 @@ struct shared_settings {
 	struct timer retry;
 	struct completion reported;
 	bool is_reporting;
+	char tiering_failure[SENTENCE_MAX]; /* why a static remote.storage.enable was rejected */
 };
 
 void shared_settings_init(struct shared_settings *s, struct host *host);
@@ -26,7 +27,7 @@ void shared_settings_apply(const struct host *host, bool is_dynamic, struct conf
 /* Logs each shared setting whose value in effect differs from that in `before`. */
 void shared_settings_log(const struct host *host, const struct config *before);
 /* Reports the static values of this process that are not in effect. */
-void shared_settings_health(const struct host *host, struct health *h);
+void shared_settings_health(const struct shared_settings *s, struct health *h);
 /* Appends the content of cluster/settings. */
 void shared_settings_text(const struct host *host, struct buf *out);
 

@@ -27,7 +27,9 @@ int cmd_verify_bucket(const struct backup_options *options, const struct config 
 /* The binary that lies there now takes over the mount. 0, or 1 with a sentence on stderr. */
 int cmd_reload(const char *broker);
 /* Waits until the cluster can do without the broker. Returns 0, or 1 with a message on stderr. */
-int cmd_prepare_stop(const char *broker);
+int cmd_prepare_stop(const char *broker, const struct bridge_options *bridge);
+/* Completes the backup in the object store. Returns 0, or 1 with a message on stderr. */
+int cmd_backup(const char *broker, const struct bridge_options *bridge);
 /* Figures beside the native file system's. argv[0] is "bench"; parses its own arguments. */
 int cmd_bench(int argc, char **argv);
 /* Certificates for brokers. argv[0] is "cert"; parses its own arguments. */

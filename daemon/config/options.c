@@ -205,6 +205,32 @@ static void parse_health(struct parse *p, int argc, char **argv)
 		p->ret->command = COMMAND_HEALTH;
 }
 
+static const struct option login_table[] = {
+	URL_OPTIONS,
+	{ "help", no_argument, NULL, OPT_HELP },
+	{ NULL, 0, NULL, 0 },
+};
+
+/* A command that takes only a broker, or a URL and its login. */
+static void parse_broker_or_login(struct parse *p, int argc, char **argv)
+{
+	int option = parse_next(p, argc, argv, ":", login_table);
+
+	if (option != -1) {
+		parse_fail_option(p, option, argv);
+		return;
+	}
+	p->ret->path = optind < argc ? argv[optind] : NULL;
+	if (argc - optind > 1)
+		parse_fail(p, "takes at most one mount point, data directory or socket");
+	else if (p->command == COMMAND_PREPARE_STOP && !p->ret->path &&
+		 (!p->ret->bridge.urls || strchr(p->ret->bridge.urls, ',')))
+		parse_fail(p, "takes one mount point, data directory or socket, or --url with only "
+			      "the broker that will stop");
+	else if (parse_check_broker(p, p->ret->path, false))
+		p->ret->command = p->command;
+}
+
 /* ---- The list ---- */
 
 #define HELP_ONLY "  --help\n"
@@ -216,7 +242,8 @@ static void parse_health(struct parse *p, int argc, char **argv)
 	"  --snapshot S   the newest snapshot that starts with S in 'topicfs restore --list'\n"
 
 static const struct subcommand subcommands[] = {
-	{ "init", "[--add] HOST...", "Write the configuration of a cluster with TLS and logins",
+	{ "init", "[--add] HOST...|--replace ID...|--renew [ID]...",
+	  "Write the configuration of a cluster with TLS and logins",
 	  "Creates the directories 1, 2 and so on, one for each HOST, and the directory admin.\n"
 	  "Copy each numbered directory to its host, and run topicfs broker --dir there. Keep\n"
 	  "admin secret, because it has the administrator's password and the keys that issue\n"
@@ -226,9 +253,12 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs init 10.0.0.1 10.0.0.2 10.0.0.3\n"
 	  "  topicfs init --add 10.0.0.4\n"
+	  "  topicfs init --replace 2\n"
 	  "\n"
-	  "  --add          write directories for more brokers of the cluster in "
-	  "./admin\n" HELP_ONLY,
+	  "  --add          write directories for more brokers of the cluster in ./admin\n"
+	  "  --replace      write the directories of these brokers again, as after a lost disk\n"
+	  "  --renew        write only new certificates, into ./renewed; by default for "
+	  "all\n" HELP_ONLY,
 	  parse_nothing, SERVE, COMMAND_INIT },
 	{ "broker", "--dir DIR|--data DIR [--mount DIR] [OPTION]...",
 	  "Run a broker and mount its topics as directories", broker_help, parse_broker, SERVE,
@@ -247,6 +277,8 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs cert certs 1@10.0.0.1 2@10.0.0.2 3@10.0.0.3\n"
 	  "\n"
+	  "  --reissue      with only DIR: write ca.pem again in the current form, with the same\n"
+	  "                 key, so that the certificates that it has issued stay valid\n"
 	  "  --days N       validity in days, 0 to 3650 (default 825)\n"
 	  "  --uids LIST    required for a client-only mount: the users that it may act for,\n"
 	  "                 such as 1000,2000-2999, or `all`, which includes root\n"
@@ -266,6 +298,17 @@ static const struct subcommand subcommands[] = {
 	  "  --ignore-bucket\n"
 	  "                 proceed without that snapshot\n" STORE_HELP,
 	  parse_rescue, INSPECT, COMMAND_RESCUE },
+	{ "backup", "[MOUNT]", "Complete the backup in the object store",
+	  "Uploads the pending records and a snapshot, and checks that the earlier objects exist.\n"
+	  "Exit status: 0 a restore would return every record that was acknowledged before the\n"
+	  "command started, except in topics that have opted out; 1 otherwise, and the output\n"
+	  "names what is missing. For a broker without a mount, pass its data directory or "
+	  "socket.\n"
+	  "\n"
+	  "Example:\n"
+	  "  . admin/env && topicfs backup\n"
+	  "\n" HELP_ONLY URL_HELP,
+	  parse_broker_or_login, OPERATE, COMMAND_BACKUP },
 	{ "restore", "--from URL --data DIR [OPTION]...",
 	  "Start a new cluster from an object store",
 	  "Creates a data directory with the topics, settings, permissions, schemas and group\n"
@@ -380,15 +423,17 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs reload mnt\n"
 	  "\n" HELP_ONLY,
 	  parse_path, OPERATE, COMMAND_RELOAD },
-	{ "prepare-stop", "MOUNT", "Wait until the cluster can do without a broker",
+	{ "prepare-stop", "MOUNT|--url URL", "Wait until the cluster can do without a broker",
 	  "Returns when the other brokers can keep the quorum and min.insync.replicas without\n"
 	  "this one. Stop the broker afterward. For a broker without a mount, pass its data\n"
-	  "directory or socket. Fails if the broker does not respond for 30 s.\n"
+	  "directory or socket. From another machine, pass the URL of that broker's own gateway.\n"
+	  "Fails if the broker does not respond for 30 s.\n"
 	  "\n"
 	  "Example:\n"
 	  "  topicfs prepare-stop /srv/topicfs && systemctl stop topicfs\n"
-	  "\n" HELP_ONLY,
-	  parse_path, OPERATE, COMMAND_PREPARE_STOP },
+	  "  topicfs prepare-stop --url https://10.0.0.2:8443\n"
+	  "\n" HELP_ONLY URL_HELP,
+	  parse_broker_or_login, OPERATE, COMMAND_PREPARE_STOP },
 	{ "bench", "[WORKLOAD] [OPTION]...", "Compare performance with the native file system",
 	  "Workloads (default: all):\n"
 	  "  append   one 100-byte line per write()\n"
@@ -458,14 +503,15 @@ static void print_global_help(FILE *out)
 /* Whether --help stands among the options, before a "--" and as no other option's value. */
 static bool wants_help(int argc, char **argv, const struct subcommand *c)
 {
-	const struct option *table = c->parse == parse_broker	 ? broker_table
-				     : c->parse == parse_mount	 ? mount_table
-				     : c->parse == parse_top	 ? top_table
-				     : c->parse == parse_health	 ? health_table
-				     : c->parse == parse_rescue	 ? rescue_table
-				     : c->parse == parse_restore ? restore_table
-				     : c->parse == parse_verify	 ? verify_table
-								 : help_table;
+	const struct option *table = c->parse == parse_broker		 ? broker_table
+				     : c->parse == parse_mount		 ? mount_table
+				     : c->parse == parse_top		 ? top_table
+				     : c->parse == parse_health		 ? health_table
+				     : c->parse == parse_broker_or_login ? login_table
+				     : c->parse == parse_rescue		 ? rescue_table
+				     : c->parse == parse_restore	 ? restore_table
+				     : c->parse == parse_verify		 ? verify_table
+									 : help_table;
 	bool found = false;
 	int option;
 

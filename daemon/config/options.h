@@ -41,6 +41,7 @@ enum command {
 	COMMAND_HEALTH,
 	COMMAND_SANDBOX,
 	COMMAND_THIN_MOUNT,
+	COMMAND_BACKUP,
 };
 
 /* How often --kafka and --advertise may be given. */

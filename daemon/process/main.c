@@ -37,7 +37,9 @@ int main(int argc, char **argv)
 	case COMMAND_RELOAD:
 		return cmd_reload(o.path);
 	case COMMAND_PREPARE_STOP:
-		return cmd_prepare_stop(o.path);
+		return cmd_prepare_stop(o.path, &o.bridge);
+	case COMMAND_BACKUP:
+		return cmd_backup(o.path, &o.bridge);
 	case COMMAND_BENCH:
 		return cmd_bench(o.argc, o.argv);
 	case COMMAND_CERT:

@@ -1,5 +1,5 @@
 /* Receives the broker's events, and schedules the looks at partitions; see tiering_impl.h. */
-#include "daemon/tiering/tiering_impl.h"
+#include "daemon/tiering/tiering_backup.h"
 
 #include "lib/base/fund.h"
 #include "replication/part_tier_log.h"
@@ -297,6 +297,10 @@ static void on_notice(struct tiering *all, const struct metadata_result *res)
 		repair_all(all);
 	else if (res->tier_notice == NOTICE_REPAIR && tp)
 		tier_want_repair(all, tp, res->tier_offset, true);
+	else if (res->tier_notice == NOTICE_BACKUP)
+		backup_leader_begin(all, res->tier_offset);
+	else if (res->tier_notice > NOTICE_BACKUP && res->tier_notice <= NOTICE_BACKUP_FAILED)
+		backup_run_on_notice(all->backup, res);
 }
 
 void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
@@ -311,7 +315,8 @@ void tiering_on_applied(struct tiering *all, const struct metadata_result *res)
 	     metadata_erasure_awaits_sweep(host_metadata(all->host), UINT64_MAX)))
 		collector_wake(all->collector);
 	if (!res || res->kind != METADATA_TIER || res->tier_action == TIER_SWEEP ||
-	    res->tier_action == TIER_FORGET || res->tier_action == TIER_SNAPSHOT)
+	    res->tier_action == TIER_FORGET || res->tier_action == TIER_SNAPSHOT ||
+	    res->tier_action == TIER_EVICT)
 		return;
 	collector_wake(all->collector);
 	if (res->tier_action == TIER_ABANDON) {
@@ -374,6 +379,7 @@ void tiering_step(struct tiering *all)
 	struct timer *t;
 
 	flush_step(all);
+	backup_run_step(all->backup);
 	if (!is_active(all))
 		return;
 	watch_clock(all);
@@ -381,6 +387,7 @@ void tiering_step(struct tiering *all)
 	marker_step(all);
 	snapshots_step(all->snapshots);
 	checks_step(all);
+	backup_leader_step(all);
 	for (unsigned lane = 0; lane < LANE_CNT; lane++)
 		for (; left && can_dequeue(all, lane); left--) {
 			struct tier_part *tp =
@@ -441,8 +448,10 @@ struct tiering *tiering_new(struct host *host)
 		list_init(&all->queues[lane]);
 	all->collector = collector_new(all);
 	all->snapshots = snapshots_new(all);
-	if (all->collector && all->snapshots)
+	all->backup = backup_run_new(all);
+	if (all->collector && all->snapshots && all->backup)
 		return all;
+	free(all->backup);
 	free(all->collector);
 	free(all->snapshots);
 	free(all);
@@ -464,5 +473,6 @@ void tiering_free(struct tiering *all)
 	buf_fini(&all->notices);
 	collector_free(all->collector);
 	snapshots_free(all->snapshots);
+	backup_run_free(all->backup);
 	free(all);
 }

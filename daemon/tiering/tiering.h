@@ -29,6 +29,10 @@ bool tiering_is_flushed(const struct tiering *all);
 /* Adopts this broker's store, and makes all brokers check and repair their objects. Returns
  * -EINPROGRESS, and completes the token when they have been told. */
 MUST_CHECK int tiering_repair(struct tiering *all, struct completion *token, struct be_why *why);
+/* Starts a backup, or another one after the current one. */
+MUST_CHECK int tiering_backup(struct tiering *all, struct be_why *why);
+/* Appends the content of cluster/backup. Returns -EAGAIN like part_open(). */
+MUST_CHECK int tiering_backup_text(struct tiering *all, struct buf *out);
 /* Starts no more work, because the broker is shutting down. */
 void tiering_stop(struct tiering *all);
 

@@ -26,6 +26,14 @@ bool tier_is_lost(const struct tier_part *tp, int64_t range)
 	return false;
 }
 
+bool tier_has_losses(const struct tier_part *tp)
+{
+	const struct tier_loss *v = (const void *)tp->repair.losses.data;
+	const size_t cnt = tp->repair.losses.len / sizeof(*v);
+
+	return cnt && v[cnt - 1].end > part_remote(tp->part)->start;
+}
+
 bool tier_is_suspect(const struct buf *suspects, int64_t range)
 {
 	const int64_t *v = (const void *)suspects->data;

@@ -11,6 +11,8 @@
 #include "store/tier/signs.h"
 
 #define POLL_MS 5
+/* The length of a list of topics in the log. */
+#define NAMES_LEN 600U
 
 static bool is_behind(const struct tier_part *tp)
 {
@@ -122,11 +124,8 @@ static bool has_damage(const struct tiering *all)
 {
 	LIST_FOREACH(pos, &all->checks) {
 		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-		const struct tier_loss *v = (const void *)tp->repair.losses.data;
-		size_t cnt = tp->repair.losses.len / sizeof(*v);
 
-		if (tp->repair.is_wanted || tp->repair.is_running || tp->repair.must_replace ||
-		    (cnt && v[cnt - 1].end > part_remote(tp->part)->start))
+		if (tier_is_repairing(tp) || tier_has_losses(tp))
 			return true;
 	}
 	return is_emptied(all);
@@ -150,8 +149,38 @@ static const char *obstacle(const struct tiering *all)
 		       : NULL;
 }
 
+/* Logs the topics that have this use, and returns whether there are any. */
+static bool log_topics(const struct tiering *all, enum tier_use use)
+{
+	const struct metadata *md = host_metadata(all->host);
+	const struct metadata_topic *t;
+	struct buf names = { 0 };
+	unsigned cnt = 0, unnamed_cnt = 0;
+
+	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)); i++) {
+		if (metadata_tier_use(md, t) != use)
+			continue;
+		if (names.len + strlen(t->name) < NAMES_LEN)
+			buf_printf(&names, "%s%s", cnt ? ", " : "", t->name);
+		else
+			unnamed_cnt++;
+		cnt++;
+	}
+	if (unnamed_cnt)
+		buf_printf(&names, " and %u more", unnamed_cnt);
+	if (cnt)
+		LOG_AT(use == TIER_UNUSED ? LOG_WARN : LOG_INFO, "tiered storage", 0,
+		       "the backup lacks the topics that %s: %.*s",
+		       use == TIER_UNUSED ? "do not use tiered storage" : "have opted out",
+		       (int)names.len, names.len ? (const char *)names.data : "");
+	buf_fini(&names);
+	return cnt;
+}
+
 static void finish(struct tiering *all, const char *why)
 {
+	const bool has_opted_out = log_topics(all, TIER_OPTED_OUT);
+	const bool has_unused = log_topics(all, TIER_UNUSED);
 	unsigned cnt = count_behind(all, false);
 
 	all->flush.state = FLUSH_DONE;
@@ -170,6 +199,9 @@ static void finish(struct tiering *all, const char *why)
 		       "the backup of %u partitions may lack records, because this broker's "
 		       "replicas are not current; see the logs of their leaders",
 		       count_lagging(all));
+	else if (has_unused || has_opted_out)
+		LOG_AT(LOG_INFO, "tiered storage", 0,
+		       "the backup has all records of the other topics");
 	else
 		LOG_AT(LOG_INFO, "tiered storage", 0, "the backup is complete");
 }

@@ -19,6 +19,7 @@
 #include "lib/base/time/backoff.h"
 #include "store/tier/manifest.h"
 
+struct tier_backup;
 struct tier_collector;
 struct tier_fault;
 struct tier_job;
@@ -72,6 +73,9 @@ struct tier_part {
 	/* The indexes of the last erasures for which a replacement is wanted, and is committed. */
 	uint64_t replace_index, replaced_index;
 	int64_t awaited_to; /* this broker's shutdown waits for the upload up to here */
+	struct {
+		int64_t round, end; /* the upload up to `end` completes this round */
+	} backup;
 	struct {
 		struct list link; /* all->checks */
 		int64_t offset;	  /* where the pass continues */
@@ -169,6 +173,12 @@ struct tiering {
 		bool expects_marker;
 		bool is_probing;
 	} flush;
+	/* tiering_backup_leader.c */
+	struct {
+		bool is_active;
+		int64_t round, due_ms, progress_ms;
+		uint64_t progress; /* changes when an awaited partition advances */
+	} leading;
 	struct {
 		uint64_t cnt;
 		int64_t quiet_ms; /* no report before this time */
@@ -182,6 +192,7 @@ struct tiering {
 	struct list trims;		  /* tiering_trim.c */
 	struct tier_collector *collector; /* owned */
 	struct tier_snapshots *snapshots; /* owned */
+	struct tier_backup *backup;	  /* owned */
 };
 
 /* See timers_is_due(). */
@@ -211,8 +222,13 @@ static inline bool tier_is_leader(const struct be_partition *p)
 	return !p->replica || part_is_led(p);
 }
 
+static inline bool tier_is_repairing(const struct tier_part *tp)
+{
+	return tp->repair.is_wanted || tp->repair.is_running || tp->repair.must_replace;
+}
+
 /* tiering_notice.c */
-/* Tells all brokers. p may be NULL. */
+/* Tells all brokers. If p is NULL, the notice has this broker's node ID in its place. */
 void notice_send(struct tiering *all, enum tier_notice kind, const struct be_partition *p,
 		 int64_t offset);
 void notices_step(struct tiering *all);
@@ -236,6 +252,8 @@ bool tier_is_suspect(const struct buf *suspects, int64_t range);
 void tier_want_repair(struct tiering *all, struct tier_part *tp, int64_t suspect, bool is_asked);
 /* Whether the last repair has found losses in the range that starts at this offset. */
 bool tier_is_lost(const struct tier_part *tp, int64_t range);
+/* Whether it has found any that retention has not removed since. */
+bool tier_has_losses(const struct tier_part *tp);
 
 /* tiering_repair.c */
 extern const struct tier_job_kind job_repair;
@@ -255,6 +273,8 @@ void report_read_failure(struct tiering *all, const struct be_partition *p,
 /* Retention has raised the start of j->remote.extent to that of `now`. */
 void report_expired(struct tier_job *j, const struct tier_extent *now, bool by_size);
 void reports_step(struct tiering *all);
+/* The committed values that are not uploaded yet. Mounts without a replica know them too. */
+uint64_t tier_lag_bytes(struct be_partition *p, const struct tier_extent *e);
 
 /* tiering_plan.c */
 void tier_look(struct tiering *all, struct tier_part *tp);
@@ -347,6 +367,15 @@ void snapshots_on_claimed(struct tier_snapshots *s, bool notifies);
 /* Makes one more snapshot, even on a broker that is not the controller. Call it until it returns
  * true. */
 bool snapshots_flush(struct tier_snapshots *s);
+/* Asks for a snapshot that begins after this call, even on a broker that is not the controller. The
+ * result is for snapshots_have(). Failed attempts are repeated until snapshots_withdraw(). */
+uint64_t snapshots_request(struct tier_snapshots *s);
+bool snapshots_have(const struct tier_snapshots *s, uint64_t request);
+void snapshots_withdraw(struct tier_snapshots *s);
+bool snapshots_are_failing(const struct tier_snapshots *s);
+/* The time of the newest snapshot that this broker has seen in the store, or 0. If the metadata
+ * shows a later one, the store is listed again for the next call. */
+int64_t snapshots_newest_ms(struct tier_snapshots *s);
 /* Whether the store has a newer snapshot than the metadata, or a claim. */
 bool snapshots_are_foreign(const struct tier_snapshots *s);
 void snapshots_step(struct tier_snapshots *s);

@@ -38,12 +38,27 @@ static void evict(struct tier_job *j)
 	job_end(j, r);
 }
 
+/* The metadata must learn of the eviction first, because it then refuses compaction. */
+static void announce(struct tier_job *j)
+{
+	const struct metadata_remote *r = tier_remote(j->all, j->part);
+	const int64_t to = CONTAINER_OF(j, struct eviction, in.job)->to;
+
+	if (r->tracks_evictions && to > r->evicted_end)
+		job_propose(
+			j,
+			&(struct tier_change){ .action = TIER_EVICT, .generation = (uint64_t)to },
+			evict);
+	else
+		evict(j);
+}
+
 static void save_producers(struct tier_job *j)
 {
 	struct host *host = j->all->host;
 
 	job_await(j, host->cluster ? 0 : producers_save(host->producers, j->part, job_token(j)),
-		  evict);
+		  announce);
 }
 
 static void find_ranges(struct tier_job *j);

@@ -11,7 +11,9 @@ struct notice {
 void notice_send(struct tiering *all, enum tier_notice kind, const struct be_partition *p,
 		 int64_t offset)
 {
-	struct notice n = { .kind = kind, .partition = p ? p->number : 0, .offset = offset };
+	struct notice n = { .kind = kind,
+			    .partition = p ? p->number : all->host->options->node,
+			    .offset = offset };
 
 	if (p)
 		memcpy(n.topic_id, p->topic->id, sizeof(n.topic_id));

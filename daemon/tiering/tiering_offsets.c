@@ -295,7 +295,7 @@ int offsets_read_ends(struct host *host, struct buf *out)
 	for (uint32_t i = 0; r != -ENOMEM && (mt = metadata_topic_at(md, i)); i++) {
 		struct be_topic *t = host_stored_topic(host, mt->id);
 
-		if (t && mt->remote && topic_config_uploads(&mt->own))
+		if (t && metadata_tier_use(md, mt) == TIER_USED)
 			r = put_ends(mt, t, out) ?: r;
 	}
 	return buf_err(out) ?: r;

@@ -78,8 +78,7 @@ static bool borrows(const struct tiering *all)
 	return false;
 }
 
-/* The committed values that are not uploaded yet. Mounts without a replica know them too. */
-static uint64_t lag_bytes(struct be_partition *p, const struct tier_extent *e)
+uint64_t tier_lag_bytes(struct be_partition *p, const struct tier_extent *e)
 {
 	const struct part_view *v = part_view(p);
 
@@ -100,7 +99,7 @@ void tiering_status(struct tiering *all, struct be_partition *p, bool has_ends, 
 	has_size = has_ends && (p->far || p->log) && !part_size(p, &size);
 	buf_printf(out, " local_bytes=%lld remote_bytes=%llu upload_lag_bytes=%lld",
 		   has_size ? (long long)size.bytes : -1, (unsigned long long)r->extent.bytes,
-		   has_ends ? (long long)lag_bytes(p, &r->extent) : -1);
+		   has_ends ? (long long)tier_lag_bytes(p, &r->extent) : -1);
 	if (r->borrowed_end > r->extent.start && borrows(all))
 		buf_printf(out, " borrowed=%lld", (long long)r->borrowed_end);
 }
@@ -144,7 +143,7 @@ static void sum_topic(struct tiering *all, struct be_topic *t, uint64_t ret[METR
 		ret[LOST_RECORDS] += lost_cnt(tp, &mt->remote[i].extent);
 		if (!tp || !p->log || p->far)
 			continue;
-		lag = lag_bytes(p, &mt->remote[i].extent);
+		lag = tier_lag_bytes(p, &mt->remote[i].extent);
 		ret[LAG_BYTES] += lag;
 		if (t->tiering->uploads && tp->pending_ms &&
 		    tier_committed_end(p) > mt->remote[i].extent.end)
@@ -211,8 +210,7 @@ static uint64_t pending_cnt(const struct tiering *all)
 		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
 
 		pending += !tp->part->is_elsewhere && !all->is_stopped &&
-			   (tp->check.is_hurried || tp->repair.is_wanted ||
-			    tp->repair.must_replace || tp->repair.is_running);
+			   (tp->check.is_hurried || tier_is_repairing(tp));
 	}
 	return pending;
 }

@@ -49,6 +49,11 @@ struct tier_snapshots {
 			     */
 	struct offsets_copy offsets, producers;
 	enum { FINAL_NONE, FINAL_WANTED, FINAL_RUNNING, FINAL_DONE } final; /* snapshots_flush() */
+	/* The last snapshots_request(), the one that the current run serves, and the last that has
+	 * ended. */
+	uint64_t requested, serving, served;
+	bool wants_listing; /* for snapshots_newest_ms() */
+	int64_t listing_ms; /* monotonic; it asks for no other listing before this time */
 	bool has_reported_lock;
 	char failure[SENTENCE_MAX]; /* if is_failing */
 
@@ -63,7 +68,7 @@ struct tier_snapshots {
 	struct buf names; /* struct tier_snapshot_name, oldest first */
 	size_t name_idx;
 	unsigned locked_cnt;
-	bool has_offsets;
+	bool only_lists, has_offsets;
 	bool has_listing, has_ends;
 	int64_t ends_ms; /* monotonic; when to read the log ends; 0: the run does not wait */
 	struct buf ends;
@@ -104,14 +109,21 @@ void snapshots_on_claimed(struct tier_snapshots *s, bool notifies)
 		notice_send(s->all, NOTICE_CLAIMED, NULL, 0);
 }
 
+static bool is_requested(const struct tier_snapshots *s)
+{
+	return s->requested > s->served;
+}
+
 static bool may_write(const struct tier_snapshots *s)
 {
-	return (s->is_controller || s->final) && !is_behind(s) && !s->all->is_stopped;
+	return (s->is_controller || s->final || is_requested(s) || s->serving) && !is_behind(s) &&
+	       !s->all->is_stopped;
 }
 
 static bool is_changed(const struct tier_snapshots *s)
 {
-	return s->final == FINAL_RUNNING || s->offsets.is_changed || s->producers.is_changed ||
+	return s->final == FINAL_RUNNING || s->serving || s->offsets.is_changed ||
+	       s->producers.is_changed ||
 	       s->uploaded != metadata_applied_index(host_metadata(s->all->host)) ||
 	       (tier_pass_ms(s->all) && host_round_ms(s->all->host) >= s->renew_ms);
 }
@@ -138,7 +150,10 @@ static void end(struct tier_snapshots *s, int err)
 		s->due_ms = s->all->retry_ms;
 	if (s->final == FINAL_RUNNING)
 		s->final = err ? FINAL_WANTED : FINAL_DONE;
-	if (s->final == FINAL_WANTED)
+	if (!err)
+		s->served = MAX(s->served, s->serving);
+	s->serving = 0;
+	if (s->final == FINAL_WANTED || is_requested(s))
 		s->due_ms = err ? host_round_ms(s->all->host) + BACKOFF_SHORT_MS : 0;
 	s->is_running = s->may_block = s->has_offsets = s->has_listing = s->has_ends = false;
 	s->locked_cnt = 0;
@@ -235,7 +250,7 @@ static void expire(struct tier_snapshots *s)
 		end(s, -ECANCELED);
 		return;
 	}
-	if (s->final) {
+	if (s->final || !s->is_controller) {
 		end(s, 0);
 		return;
 	}
@@ -262,6 +277,7 @@ static void on_uploaded(struct tier_snapshots *s)
 {
 	s->uploaded = s->name.index;
 	s->newest_ms = s->name.time_ms;
+	s->listed = MAX(s->listed, s->name.number);
 	s->renew_ms = host_round_ms(s->all->host) + tier_pass_ms(s->all);
 	s->offsets.is_changed = s->producers.is_changed = false;
 	buf_put(&s->names, &s->name, sizeof(s->name));
@@ -341,10 +357,11 @@ static void on_listed(struct tier_snapshots *s)
 		s->newest_ms = name_at(s, i)->time_ms;
 	}
 	s->is_checked = true;
+	s->wants_listing = false;
 	if (is_behind(s))
 		s->behind_ms = host_round_ms(s->all->host) + (s->all->host->cluster ? LAG_MS : 1);
-	if (!was_checked || !may_write(s)) {
-		end(s, s->final == FINAL_RUNNING ? -ECANCELED : 0);
+	if (!was_checked || s->only_lists || !may_write(s)) {
+		end(s, s->final == FINAL_RUNNING || s->serving ? -ECANCELED : 0);
 		s->due_ms = 0;
 	} else if (s->offsets.is_changed && !s->final) {
 		s->ends_ms = host_round_ms(s->all->host) + 1 +
@@ -401,7 +418,7 @@ static void read_offsets(struct tier_snapshots *s)
 static int64_t run_ms(const struct tier_snapshots *s)
 {
 	if (s->is_running || !s->all->marker.is_found || s->final == FINAL_DONE ||
-	    (s->is_checked && !may_write(s)))
+	    (s->is_checked && !may_write(s) && !s->wants_listing))
 		return INT64_MAX;
 	return MAX(s->due_ms, s->all->retry_ms);
 }
@@ -427,7 +444,8 @@ void snapshots_step(struct tier_snapshots *s)
 						 !s->all->marker.is_found));
 	if (s->behind_ms && tier_is_due(s->all, s->behind_ms))
 		report_behind(s);
-	if (!s->is_controller && !s->is_running && (s->uploaded || s->offsets.next)) {
+	if (!s->is_controller && !s->is_running && !is_requested(s) &&
+	    (s->uploaded || s->offsets.next)) {
 		offsets_copy_fini(&s->offsets);
 		offsets_copy_fini(&s->producers);
 		s->uploaded = 0;
@@ -442,10 +460,48 @@ void snapshots_step(struct tier_snapshots *s)
 	if (s->final && s->is_checked)
 		s->final = FINAL_RUNNING;
 	s->since = parts_since(host->parts);
-	if (s->is_checked)
-		read_offsets(s);
-	else
+	s->only_lists = !s->is_checked || !may_write(s);
+	s->serving = !s->only_lists && is_requested(s) ? s->requested : 0;
+	if (s->only_lists)
 		list(s);
+	else
+		read_offsets(s);
+}
+
+uint64_t snapshots_request(struct tier_snapshots *s)
+{
+	s->due_ms = 0;
+	return ++s->requested;
+}
+
+bool snapshots_have(const struct tier_snapshots *s, uint64_t request)
+{
+	return s->served >= request;
+}
+
+void snapshots_withdraw(struct tier_snapshots *s)
+{
+	s->served = s->requested;
+}
+
+bool snapshots_are_failing(const struct tier_snapshots *s)
+{
+	return s->is_failing;
+}
+
+int64_t snapshots_newest_ms(struct tier_snapshots *s)
+{
+	struct host *host = s->all->host;
+
+	/* Another broker has written one. The controller then writes its next snapshot early. */
+	if (s->is_checked && !s->is_running && host_round_ms(host) >= s->listing_ms &&
+	    s->listed < metadata_tiering(host_metadata(host))->snapshot_cnt) {
+		s->listing_ms = host_round_ms(host) + BACKOFF_LONG_MS;
+		s->wants_listing = true;
+		s->due_ms = 0;
+		host_wake(host);
+	}
+	return s->newest_ms;
 }
 
 bool snapshots_flush(struct tier_snapshots *s)

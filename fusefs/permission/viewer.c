@@ -132,6 +132,7 @@ static line_filter *filter_of(const struct where *w)
 		return sees_sample;
 	case NODE_PARTITIONS:
 	case NODE_STATS:
+	case NODE_BACKUP:
 		return sees_statistics;
 	case NODE_CONTROL:
 	case NODE_PLAN:

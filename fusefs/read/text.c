@@ -131,6 +131,7 @@ static const struct {
 	{ NODE_OVERRIDES, BE_TEXT_OVERRIDES },	 { NODE_PLAN, BE_TEXT_PLAN },
 	{ NODE_SOCKET, BE_TEXT_SOCKET },	 { NODE_SCHEMA_LIST, BE_TEXT_SCHEMAS },
 	{ NODE_CONFIG, BE_TEXT_CONFIG },	 { NODE_STATUS, BE_TEXT_STATUS },
+	{ NODE_BACKUP, BE_TEXT_BACKUP },
 };
 
 static int fill_all(struct fs *fs, const struct where *w, const struct be_caller *c,

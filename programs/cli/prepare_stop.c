@@ -6,7 +6,7 @@
  * SIGKILL. It passes its messages through a pipe, and a NUL for each response.
  */
 #include "daemon/config/commands.h"
-#include "programs/client/mount.h"
+#include "programs/cli/reach.h"
 #include "programs/client/text.h"
 
 #include <errno.h>
@@ -38,14 +38,14 @@ static bool ask(const struct mount *m, struct refusal *r, char *ret_state, size_
 	return good;
 }
 
-static int ask_until_safe(const char *broker)
+static int ask_until_safe(const char *broker, const struct bridge_options *bridge)
 {
 	char state[64], shown[sizeof(state)] = "";
 	struct refusal r = { 0 };
 	struct mount m;
 
 	/* ECONNABORTED: the broker process was replaced during the request. */
-	for (bool good = mount_init_any(&m, broker, &r); good; poll(NULL, 0, REPEAT_MS)) {
+	for (bool good = reach_broker(&m, broker, bridge, &r); good; poll(NULL, 0, REPEAT_MS)) {
 		r = (struct refusal){ 0 };
 		good = ask(&m, &r, state, sizeof(state)) || r.err == ECONNABORTED;
 		if (!strcmp(state, "safe"))
@@ -74,7 +74,7 @@ static bool follow_child(int fd)
 	return false;
 }
 
-int cmd_prepare_stop(const char *broker)
+int cmd_prepare_stop(const char *broker, const struct bridge_options *bridge)
 {
 	pid_t parent = getpid();
 	int fds[2], status;
@@ -88,7 +88,7 @@ int cmd_prepare_stop(const char *broker)
 	if (!child)
 		_exit(prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent ||
 		      dup2(fds[1], STDOUT_FILENO) < 0 || dup2(fds[1], STDERR_FILENO) < 0 ||
-		      ask_until_safe(broker));
+		      ask_until_safe(broker, bridge));
 	close(fds[1]);
 	if (follow_child(fds[0]))
 		return waitpid(child, &status, 0) != child || status ? EXIT_FAILURE : EXIT_SUCCESS;

@@ -148,6 +148,7 @@ bool call_controller(struct request *q, struct answer *a);
 /* Ends the lines of a change with the request's if_revision, if it has one. Fails with q->refusal.
  */
 bool cluster_put_condition(struct request *q, struct buf *lines);
+bool call_backup(struct request *q, struct answer *a);
 bool call_stats(struct request *q, struct answer *a);
 bool call_operation_list(struct request *q, struct answer *a);
 bool call_errors(struct request *q, struct answer *a);

@@ -63,6 +63,33 @@ bool call_stats(struct request *q, struct answer *a)
 	return good;
 }
 
+bool call_backup(struct request *q, struct answer *a)
+{
+	struct buf text = { 0 };
+	bool good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/backup");
+
+	buf_put_str(&a->body, "{\"backup\":");
+	text_put_words(text_first_line(&text), &a->body);
+	for (int is_missing = 0; is_missing <= 1; is_missing++) {
+		const char *comma = "";
+		struct word line;
+
+		buf_printf(&a->body, ",\"%s\":[", is_missing ? "missing" : "topics");
+		for (size_t pos = 0; text_line(&text, &pos, &line);) {
+			if (!text_value(line, "topic").len ||
+			    !text_value(line, is_missing ? "missing" : "state").len)
+				continue;
+			buf_put_str(&a->body, comma);
+			text_put_words(line, &a->body);
+			comma = ",";
+		}
+		buf_put_u8(&a->body, ']');
+	}
+	buf_put_str(&a->body, "}\n");
+	buf_fini(&text);
+	return good;
+}
+
 /* Returns the position at which the last max lines start. */
 static size_t tail_of(const struct buf *text, uint64_t max)
 {

@@ -60,6 +60,7 @@ static const struct route routes[] = {
 	{ "GET", API "cluster", "", false, call_cluster },
 	{ "GET", API "cluster/controller", "", false, call_controller },
 	{ "GET", API "cluster/stats", "", false, call_stats },
+	{ "GET", API "cluster/backup", "", false, call_backup },
 	{ "GET", API "cluster/operations", "", false, call_operation_list },
 	{ "GET", API "transactions", "", false, call_transaction_list },
 	{ "GET", API "trash", "", false, call_trash_list },

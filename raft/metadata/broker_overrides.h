@@ -21,7 +21,8 @@
 #define OVERRIDE_SYNC 23U
 #define OVERRIDE_LOGINS 24U
 #define OVERRIDE_STORAGE_FORMAT 35U
-#define OVERRIDE_CNT 36U
+#define OVERRIDE_REMOTE_STORAGE 36U
+#define OVERRIDE_CNT 37U
 #define OVERRIDE_ALL ((1ULL << OVERRIDE_CNT) - 1)
 /* The settings that Kafka's requests can change. The others need `alter` on the cluster. */
 #define OVERRIDE_KAFKAS ((1ULL << OVERRIDE_LOGINS) - 1)

@@ -367,7 +367,8 @@ static void move_topic(struct metadata *md, const struct metadata_cmd *cmd,
 	}
 	if (md->is_cluster && cmd->kind != METADATA_PERMS && !metadata_kind_removes(cmd->kind))
 		metadata_place(md, t, ret->old_partition_cnt, cmd);
-	metadata_tier_on_config(md, t, ret->old_partition_cnt);
+	if (cmd->kind != METADATA_CREATE_INTERNAL)
+		metadata_tier_on_config(md, t, ret->old_partition_cnt);
 	metadata_mirror_on_config(md, t, ret->old_partition_cnt, cmd);
 	ret->partition_cnt = t->partition_cnt;
 	snprintf(ret->topic, sizeof(ret->topic), "%s", t->name);

@@ -98,6 +98,9 @@ int metadata_check_overrides(const struct metadata *md, const struct metadata_cm
 		return sentence_fail(ret_sentence, -ENOENT, "there is no broker %u", cmd->node);
 	if (cmd->basis && cmd->basis != overrides_basis(current))
 		return sentence_fail(ret_sentence, -EAGAIN, "the broker's settings have changed");
+	if (cmd->node && cmd->override_mask >> OVERRIDE_REMOTE_STORAGE & 1)
+		return sentence_refuse(ret_sentence,
+				       "remote.storage.enable applies to all brokers");
 	for (unsigned i = 0; md->is_cluster && cmd->node && i < OVERRIDE_CNT; i++)
 		if (cmd->overrides.set >> i & 1 &&
 		    (shared_mask(md) >> i & 1 ||
@@ -119,6 +122,8 @@ void metadata_move_overrides(struct metadata *md, const struct metadata_cmd *cmd
 				 &none);
 	overrides_change(cmd->node ? &metadata_broker(md, cmd->node)->overrides : &md->overrides,
 			 cmd->override_mask, &cmd->overrides);
+	if (cmd->override_mask >> OVERRIDE_REMOTE_STORAGE & 1)
+		metadata_tier_on_default(md);
 }
 
 void metadata_adopt_overrides(struct metadata *md, const uint8_t directory_id[16])

@@ -589,6 +589,8 @@ static void note_unclean(const struct metadata *md, struct metadata_topic *t, ui
 
 	if (!r || metadata_version(md) < SINCE_UNCLEAN_EPOCH)
 		return;
+	/* A leader that lacks uploaded records continues after them. */
+	r->evicted_end = r->extent.end;
 	if (!r->unclean_epoch)
 		r->unclean_end = r->extent.end;
 	r->unclean_epoch = t->partitions[partition].epoch;

@@ -74,7 +74,7 @@ void metadata_adopt_remote(struct metadata *md, const struct metadata *newer)
 			t->remote = metadata_alloc(t->partition_cnt, sizeof(*t->remote));
 		for (uint32_t k = 0; k < MIN(t->partition_cnt, from->partition_cnt); k++) {
 			t->remote[k] = from->remote[k];
-			t->remote[k].was_paused |= !topic_config_uploads(&t->own);
+			t->remote[k].was_paused |= metadata_tier_use(md, t) != TIER_USED;
 		}
 	}
 }
@@ -93,6 +93,7 @@ void metadata_rescue(struct metadata *md, const uint8_t cluster_id[16], uint64_t
 			term = MAX(term, (uint64_t)MAX(t->remote[k].extent.last_epoch, 0));
 			t->remote[k].reserved = 0;
 			t->remote[k].borrowed_end = t->remote[k].extent.end;
+			t->remote[k].evicted_end = t->remote[k].extent.end;
 		}
 		metadata_restart_erasures(t);
 		free(t->partitions);

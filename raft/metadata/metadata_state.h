@@ -357,6 +357,8 @@ MUST_CHECK int metadata_get_balance(struct cursor *c, struct metadata *md);
 
 /* ---- Tiered storage: metadata_tier.c ---- */
 
+/* Call this after the default of remote.storage.enable has been set or removed. */
+void metadata_tier_on_default(struct metadata *md);
 MUST_CHECK int metadata_check_tier(const struct metadata *md, const struct metadata_cmd *cmd,
 				   char ret_sentence[SENTENCE_MAX]);
 void metadata_move_tier(struct metadata *md, const struct metadata_cmd *cmd,

@@ -4,7 +4,8 @@
  *   u8 1 if the groups are spread, u64 generation
  *   for each topic: u8 1 if it has used tiered storage, and then for each partition:
  *       extent, oldest range as in an UPLOAD, u64 reserved generation, i64 borrowed end,
- *       u8 flags (1: it was paused), and with flag 2 the i32 unclean epoch and i64 unclean end
+ *       u8 flags (1: it was paused), and with flag 2 the i32 unclean epoch and i64 unclean end,
+ *       and with flag 4 the i64 evicted end
  *   u32 count, deleted topics: 16 id, str8 name
  *   u64 number of the last snapshot in the store, u8 count of ancestors, and for each:
  *       16 id, u64 number of its last snapshot at the fork, u8 enum ancestor_objects
@@ -15,19 +16,47 @@
 #include <errno.h>
 #include <stdio.h>
 
-enum { REMOTE_PAUSED = 1, REMOTE_UNCLEAN = 2 };
+enum { REMOTE_PAUSED = 1, REMOTE_UNCLEAN = 2, REMOTE_TRACKED = 4 };
 
 const struct metadata_tiering *metadata_tiering(const struct metadata *md)
 {
 	return &md->tiering;
 }
 
+bool metadata_tiers_by_default(const struct metadata *md)
+{
+	return md->overrides.values[OVERRIDE_REMOTE_STORAGE];
+}
+
+static bool is_internal(const struct metadata *md, const struct metadata_topic *t)
+{
+	return t->is_internal || metadata_is_audit_topic(md, t->id);
+}
+
+static bool is_enabled(const struct metadata *md, const struct metadata_topic *t)
+{
+	if (t->own.set[TOPIC_REMOTE_STORAGE])
+		return t->own.remote_storage;
+	return !is_internal(md, t) && metadata_tiers_by_default(md);
+}
+
+enum tier_use metadata_tier_use(const struct metadata *md, const struct metadata_topic *t)
+{
+	if (is_internal(md, t))
+		return TIER_INTERNAL;
+	if (t->own.remote_copy_disable)
+		return TIER_OPTED_OUT;
+	if (t->remote && is_enabled(md, t))
+		return TIER_USED;
+	return t->own.set[TOPIC_REMOTE_STORAGE] ? TIER_OPTED_OUT : TIER_UNUSED;
+}
+
 /* ---- Commands as bytes ---- */
 
 const char *tier_action_name(enum tier_action action)
 {
-	static const char *const names[] = { "upload", "trim",	 "reserve", "abandon",
-					     "sweep",  "forget", "snapshot" };
+	static const char *const names[] = { "upload", "trim",	 "reserve",  "abandon",
+					     "sweep",  "forget", "snapshot", "evict" };
 
 	return names[action];
 }
@@ -68,7 +97,7 @@ int tier_change_decode(struct cursor *c, struct metadata_cmd *cmd)
 	struct tier_change *t = &cmd->tier;
 	uint8_t action = cur_get_u8(c);
 
-	if (action > TIER_SNAPSHOT)
+	if (action > TIER_EVICT)
 		return -EPROTONOSUPPORT;
 	t->action = (enum tier_action)action;
 	cmd->partition = cur_get_le32(c);
@@ -87,11 +116,15 @@ int tier_change_decode(struct cursor *c, struct metadata_cmd *cmd)
 
 /* ---- Topics ---- */
 
-static bool has_ranges(const struct metadata_topic *t)
+static bool may_be_evicted(const struct metadata_topic *t)
 {
-	for (uint32_t i = 0; t->remote && i < t->partition_cnt; i++)
-		if (tier_extent_has_manifest(&t->remote[i].extent))
+	for (uint32_t i = 0; t->remote && i < t->partition_cnt; i++) {
+		const struct metadata_remote *r = &t->remote[i];
+
+		if (tier_extent_has_manifest(&r->extent) &&
+		    (!r->tracks_evictions || r->evicted_end > r->extent.start))
 			return true;
+	}
 	return false;
 }
 
@@ -106,13 +139,13 @@ int metadata_check_tier_settings(const struct metadata_topic *t, const struct me
 					       "an internal topic cannot use tiered storage");
 		if (t && c->setting == TOPIC_CLEANUP_POLICY && !c->reset &&
 		    topic_cleanup_compacts(c->num) &&
-		    !topic_cleanup_compacts(t->own.cleanup_policy) && has_ranges(t))
+		    !topic_cleanup_compacts(t->own.cleanup_policy) && may_be_evicted(t))
 			return sentence_refuse(ret_sentence,
 					       "the topic cannot be compacted, because some of its "
 					       "records may exist only in the object store");
 		if (t && c->setting == TOPIC_KEY_INDEX && !c->reset && c->num &&
 		    !t->own.key_index && !topic_cleanup_compacts(t->own.cleanup_policy) &&
-		    has_ranges(t))
+		    may_be_evicted(t))
 			return sentence_refuse(
 				ret_sentence, "key.index cannot be turned on, because some of the "
 					      "topic's records may exist only in the object store");
@@ -122,15 +155,30 @@ int metadata_check_tier_settings(const struct metadata_topic *t, const struct me
 
 void metadata_tier_on_config(struct metadata *md, struct metadata_topic *t, uint32_t old_cnt)
 {
-	if (!t->remote && !t->own.remote_storage)
+	if (!t->remote && !is_enabled(md, t))
 		return;
 	if (!t->remote)
 		old_cnt = 0;
 	md->tiering.generation = MAX(md->tiering.generation, 1U);
 	t->remote = fund_realloc(t->remote, t->partition_cnt, sizeof(*t->remote));
 	memset(t->remote + old_cnt, 0, (t->partition_cnt - old_cnt) * sizeof(*t->remote));
-	for (uint32_t i = 0; !topic_config_uploads(&t->own) && i < t->partition_cnt; i++)
+	for (uint32_t i = old_cnt; i < t->partition_cnt; i++)
+		t->remote[i].tracks_evictions =
+			old_cnt ? t->remote[0].tracks_evictions : metadata_tiers_by_default(md);
+	for (uint32_t i = 0; metadata_tier_use(md, t) != TIER_USED && i < t->partition_cnt; i++)
 		t->remote[i].was_paused = true;
+}
+
+void metadata_tier_on_default(struct metadata *md)
+{
+	/* Users and settings are backed up even if there is no topic. */
+	if (metadata_tiers_by_default(md))
+		md->tiering.generation = MAX(md->tiering.generation, 1U);
+	for (uint32_t i = 0; i < md->topics.cnt; i++) {
+		struct metadata_topic *t = metadata_topic(md, md->topics.entries[i]->id);
+
+		metadata_tier_on_config(md, t, t->partition_cnt);
+	}
 }
 
 static struct metadata_gone *add_deleted(struct metadata_tiering *all)
@@ -191,11 +239,15 @@ int metadata_check_tier(const struct metadata *md, const struct metadata_cmd *cm
 
 	if (!md->tiering.generation)
 		return reject(ret_sentence, -EINVAL, "no topic has used tiered storage");
-	if (c->action > TIER_RESERVE)
+	if (c->action > TIER_RESERVE && c->action != TIER_EVICT)
 		return 0;
 	if (!t || !t->remote || cmd->partition >= t->partition_cnt)
 		return reject(ret_sentence, -ENOENT, "the partition no longer exists");
 	r = &t->remote[cmd->partition];
+	if (c->action == TIER_EVICT)
+		return topic_cleanup_compacts(t->own.cleanup_policy) || t->own.key_index
+			       ? reject(ret_sentence, -ECANCELED, "the topic stays on the brokers")
+			       : 0;
 	if (t->partitions && (t->partitions[cmd->partition].epoch != c->epoch ||
 			      !t->partitions[cmd->partition].leader))
 		return reject(ret_sentence, -ESTALE, "the partition's leader has changed");
@@ -211,8 +263,7 @@ int metadata_check_tier(const struct metadata *md, const struct metadata_cmd *cm
 
 /* ---- Changes ---- */
 
-static void upload(struct metadata_remote *r, const struct metadata_topic *t,
-		   const struct tier_change *c)
+static void upload(struct metadata_remote *r, bool is_paused, const struct tier_change *c)
 {
 	struct tier_extent next = c->next.extent;
 
@@ -222,7 +273,7 @@ static void upload(struct metadata_remote *r, const struct metadata_topic *t,
 	next.start = MAX(next.start, r->extent.start);
 	next.start_pos = MAX(next.start_pos, r->extent.start_pos);
 	if (next.rewrite_cnt != r->extent.rewrite_cnt) {
-		r->was_paused = !topic_config_uploads(&t->own);
+		r->was_paused = is_paused;
 		r->borrowed_end = 0;
 	}
 	r->extent = next;
@@ -271,7 +322,7 @@ void metadata_move_tier(struct metadata *md, const struct metadata_cmd *cmd,
 	ret->partition = cmd->partition;
 	switch (c->action) {
 	case TIER_UPLOAD:
-		upload(&t->remote[cmd->partition], t, c);
+		upload(&t->remote[cmd->partition], metadata_tier_use(md, t) != TIER_USED, c);
 		break;
 	case TIER_TRIM:
 		trim(&t->remote[cmd->partition], &c->next.extent);
@@ -289,6 +340,10 @@ void metadata_move_tier(struct metadata *md, const struct metadata_cmd *cmd,
 	case TIER_SNAPSHOT:
 		md->tiering.snapshot_cnt = MAX(md->tiering.snapshot_cnt, c->generation);
 		break;
+	case TIER_EVICT:
+		t->remote[cmd->partition].evicted_end =
+			MAX(t->remote[cmd->partition].evicted_end, (int64_t)c->generation);
+		break;
 	case TIER_FORGET:
 		forget(&md->tiering, cmd->topic_id);
 		break;
@@ -299,12 +354,15 @@ void metadata_move_tier(struct metadata *md, const struct metadata_cmd *cmd,
 
 static void put_flags(struct buf *out, const struct metadata_remote *r)
 {
-	buf_put_u8(out,
-		   (r->was_paused ? REMOTE_PAUSED : 0) | (r->unclean_epoch ? REMOTE_UNCLEAN : 0));
-	if (!r->unclean_epoch)
-		return;
-	buf_put_le32(out, (uint32_t)r->unclean_epoch);
-	buf_put_le64(out, (uint64_t)r->unclean_end);
+	buf_put_u8(out, (r->was_paused ? REMOTE_PAUSED : 0) |
+				(r->unclean_epoch ? REMOTE_UNCLEAN : 0) |
+				(r->tracks_evictions ? REMOTE_TRACKED : 0));
+	if (r->unclean_epoch) {
+		buf_put_le32(out, (uint32_t)r->unclean_epoch);
+		buf_put_le64(out, (uint64_t)r->unclean_end);
+	}
+	if (r->tracks_evictions)
+		buf_put_le64(out, (uint64_t)r->evicted_end);
 }
 
 static bool get_flags(struct cursor *c, struct metadata_remote *r)
@@ -312,11 +370,14 @@ static bool get_flags(struct cursor *c, struct metadata_remote *r)
 	uint8_t flags = cur_get_u8(c);
 
 	r->was_paused = flags & REMOTE_PAUSED;
-	if (!(flags & REMOTE_UNCLEAN))
-		return flags <= REMOTE_PAUSED;
-	r->unclean_epoch = (int32_t)cur_get_le32(c);
-	r->unclean_end = (int64_t)cur_get_le64(c);
-	return flags <= (REMOTE_PAUSED | REMOTE_UNCLEAN) && r->unclean_epoch > 0;
+	r->tracks_evictions = flags & REMOTE_TRACKED;
+	if (flags & REMOTE_UNCLEAN) {
+		r->unclean_epoch = (int32_t)cur_get_le32(c);
+		r->unclean_end = (int64_t)cur_get_le64(c);
+	}
+	if (r->tracks_evictions)
+		r->evicted_end = (int64_t)cur_get_le64(c);
+	return flags < 2 * REMOTE_TRACKED && (!(flags & REMOTE_UNCLEAN) || r->unclean_epoch > 0);
 }
 
 void metadata_put_tiering(struct buf *out, const struct metadata *md)

@@ -23,6 +23,7 @@
 
 struct metadata;
 struct metadata_cmd;
+struct metadata_topic;
 
 /* The oldest range of a manifest. It tells when retention is due, without a request. */
 struct tier_oldest {
@@ -41,6 +42,10 @@ struct metadata_remote {
 	 * that an unclean election has discarded. Both are 0 if there was no such election. */
 	int32_t unclean_epoch;
 	int64_t unclean_end;
+	/* With this flag, every replica has the records from evicted_end on, because it commits
+	 * TIER_EVICT before it deletes any. Without it, all uploaded records may be remote only. */
+	bool tracks_evictions;
+	int64_t evicted_end;
 };
 
 /* A deleted topic whose objects may still exist. */
@@ -85,6 +90,9 @@ enum tier_action {
 	TIER_SWEEP,    /* raises the generation to at least this one */
 	TIER_FORGET,   /* a deleted topic has no objects left */
 	TIER_SNAPSHOT, /* raises snapshot_cnt to at least `generation` */
+	/* Raises evicted_end to `generation`. Fails with -ECANCELED if the topic must stay local.
+	 */
+	TIER_EVICT,
 };
 
 /* Messages to all running brokers. Release a5058bed takes each of them for the first. */
@@ -94,7 +102,16 @@ enum tier_notice {
 	NOTICE_CLAIMED,	   /* another cluster has taken over the objects */
 	NOTICE_REPAIR_ALL, /* an operator has asked for a repair */
 	NOTICE_REPAIR, /* of one partition; `generation` is the start of a corrupt range, or -1 */
+	/* In these, `generation` is the round of a backup (daemon/tiering/tiering_backup.h). */
+	NOTICE_BACKUP,	      /* asks all leaders to upload their logs */
+	NOTICE_BACKUP_LATE,   /* the partition was not uploaded in time */
+	NOTICE_BACKUP_LOST,   /* the store has lost records of the partition */
+	NOTICE_BACKUP_DONE,   /* a leader's reply; `partition` is its node ID */
+	NOTICE_BACKUP_FAILED, /* the same, after one of the two above */
 };
+
+/* Whether a topic's new records are uploaded, and if not, why. */
+enum tier_use { TIER_USED, TIER_OPTED_OUT, TIER_UNUSED, TIER_INTERNAL };
 
 struct tier_change {
 	enum tier_action action;
@@ -114,6 +131,9 @@ static inline bool tier_same_manifest(const struct tier_extent *a, const struct 
 }
 
 const struct metadata_tiering *metadata_tiering(const struct metadata *md);
+/* The cluster's default of remote.storage.enable. */
+bool metadata_tiers_by_default(const struct metadata *md);
+enum tier_use metadata_tier_use(const struct metadata *md, const struct metadata_topic *t);
 /* These are for a restore or a rescue, after metadata_rescue(). */
 void metadata_set_remote(struct metadata *md, const uint8_t topic_id[16], uint32_t partition,
 			 const struct metadata_remote *remote);

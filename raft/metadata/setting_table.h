@@ -167,7 +167,8 @@
 	  AS_BOOL(false), .help = "Suspend uploads; remote records stay readable") \
 	X(TOPIC_REMOTE_DELETE_ON_DISABLE, remote_delete_on_disable, \
 	  "remote.log.delete.on.disable", 8, AS_BOOL(false), .help = SETTING_NO_EFFECT) \
-	X(TOPIC_REMOTE_STORAGE, remote_storage, "remote.storage.enable", 8, AS_BOOL(false), \
+	D(TOPIC_REMOTE_STORAGE, remote_storage, "remote.storage.enable", "remote.storage.enable", \
+	  8, AS_BOOL(false), DYNAMIC(36, 13), \
 	  .page = "../operations/tiered-storage.md", \
 	  .help = "Upload records to the object store of the brokers' remote.storage.url") \
 	X(TOPIC_SEGMENT_INDEX_BYTES, segment_index_bytes, "segment.index.bytes", 8, \

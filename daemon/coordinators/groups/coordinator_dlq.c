@@ -29,14 +29,15 @@ static void inherit_tiering(struct host *host, struct coord_group *g, const stru
 	struct metadata_cmd cmd;
 	int r;
 
-	if (!source || !dlq || !topic_config_uploads(&source->own) ||
+	if (!source || !dlq || metadata_tier_use(md, source) != TIER_USED ||
+	    (dlq->remote && dlq->own.upload_interval_ms && metadata_tiers_by_default(md)) ||
 	    dlq->own.set[TOPIC_REMOTE_STORAGE] || host->mono_us / 1000 < g->dlq_tiering_ms)
 		return;
 	g->dlq_tiering_ms = host->mono_us / 1000 + TIERING_RETRY_MS;
 	cmd = (struct metadata_cmd){ .kind = METADATA_CONFIG,
 				     .actor = metadata_actor_of(owner.uid),
 				     .changes = { { .setting = TOPIC_REMOTE_STORAGE, .num = 1 } },
-				     .change_cnt = 1 };
+				     .change_cnt = !metadata_tiers_by_default(md) };
 	memcpy(cmd.topic_id, to->id, sizeof(cmd.topic_id));
 	if (!dlq->own.upload_interval_ms)
 		cmd.changes[cmd.change_cnt++] =

@@ -123,6 +123,7 @@ enum be_text {
 	BE_TEXT_OVERRIDES,
 	BE_TEXT_PLAN,
 	BE_TEXT_SETTINGS,
+	BE_TEXT_BACKUP,
 };
 
 /* Of what mounts hand on to the coordinator of groups: remote.h. */

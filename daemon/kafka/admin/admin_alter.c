@@ -62,7 +62,7 @@ static bool take_operations(struct call *q, struct admin_item *item, struct sett
 	}
 	/* The request would also reset the retention, and so delete the remote records. */
 	if (q->key == API_ALTER_CONFIGS && !seen[TOPIC_REMOTE_STORAGE] &&
-	    settings_get(s, TOPIC_REMOTE_STORAGE).num)
+	    s->own[TOPIC_REMOTE_STORAGE] && settings_get(s, TOPIC_REMOTE_STORAGE).num)
 		return admin_fail(
 			item, ERROR_INVALID_CONFIG,
 			"AlterConfigs resets the settings that it omits, which would turn "

@@ -240,6 +240,21 @@ static void report_topics(const struct metadata *md)
 			       t->name);
 }
 
+/* The restored cluster knows none of them. */
+static void report_brokers(const struct metadata *md)
+{
+	const struct metadata_broker *b;
+
+	if (!metadata_is_cluster(md))
+		return;
+	fputs("The old cluster's brokers were", stdout);
+	for (uint32_t i = 0; (b = metadata_broker_at(md, i)); i++)
+		if (b->duty != DUTY_REMOVED)
+			printf(" %u@%s", b->node, b->address);
+	puts(".\nA broker rejoins if the first one's --cluster lists it, or after `add "
+	     "ID@HOST:PORT`.");
+}
+
 static int confirm_take_over(const struct restore *r)
 {
 	const struct metadata_tiering *tiering = metadata_tiering(r->backup.md);
@@ -328,6 +343,8 @@ int cmd_restore(const struct backup_options *options, const struct config *confi
 		err = backup_load(&r.backup, options->snapshot);
 		if (!err)
 			err = confirm_take_over(&r);
+		if (!err)
+			report_brokers(r.backup.md);
 		if (!err)
 			err = build(&r);
 		if (!err)

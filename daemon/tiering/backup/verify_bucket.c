@@ -49,6 +49,25 @@ static void count_fault(void *totals, const struct backup_part *p)
 	((struct totals *)totals)->fault_cnt++;
 }
 
+/* Names the topics whose new records are not uploaded, and returns their number. */
+static unsigned report_topics(const struct metadata *md)
+{
+	const struct metadata_topic *t;
+	unsigned cnt = 0;
+
+	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)); i++) {
+		const enum tier_use use = metadata_tier_use(md, t);
+
+		if (use == TIER_USED || use == TIER_INTERNAL)
+			continue;
+		printf("%s: %s not in the store, because the topic %s\n", t->name,
+		       t->remote ? "newer records are" : "its records are",
+		       use == TIER_OPTED_OUT ? "has opted out" : "does not use tiered storage");
+		cnt++;
+	}
+	return cnt;
+}
+
 int cmd_verify_bucket(const struct backup_options *options, const struct config *config)
 {
 	struct totals totals = { 0 };
@@ -61,14 +80,19 @@ int cmd_verify_bucket(const struct backup_options *options, const struct config 
 	if (!r)
 		r = backup_load(&b, options->snapshot);
 	if (!r) {
+		const unsigned absent_cnt = report_topics(b.md);
+
 		r = backup_scan(&b, &v);
 		if (!r && totals.fault_cnt)
 			r = -EBADMSG;
-		printf("%s: %llu records in %llu ranges are intact%s\n", b.bucket->url,
+		printf("%s: %llu records in %llu ranges are intact%s", b.bucket->url,
 		       (unsigned long long)totals.record_cnt, (unsigned long long)totals.range_cnt,
 		       r == -EBADMSG ? ", and other objects are not"
 		       : r	     ? "; the rest was not checked"
 				     : "");
+		if (absent_cnt)
+			printf("; topics that are not backed up: %u", absent_cnt);
+		putchar('\n');
 	}
 	backup_close(&b);
 	if (fflush(stdout) || ferror(stdout))

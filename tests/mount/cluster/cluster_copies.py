@@ -21,7 +21,9 @@ def looks(path: str) -> tuple:
 
 
 def steady(path: str, text: bytes) -> bytes:
-    """Leaves out rates, sync times, internal topics and free space, which change between reads."""
+    """Leaves out process IDs, rates, sync times, internal topics and free space, which vary."""
+    if path == "cluster/backup":
+        return re.sub(rb" process=\w+", b"", text)
     if path != "cluster/stats":
         return text
     lines = re.sub(rb" disk_free_bytes=\d+", b"", text).splitlines()

@@ -16,8 +16,9 @@ def control(text):
 
 with Broker("--node", "42", "--rack", "r1"):
     make_topic("t", 2)
-    assert_eq(["acls", "brokers", "control", "controller", "overrides", "partitions", "plan",
-               "quotas", "schemas", "settings", "socket", "stats", "usage", "users", "verifiers"],
+    assert_eq(["acls", "backup", "brokers", "control", "controller", "overrides", "partitions",
+               "plan", "quotas", "schemas", "settings", "socket", "stats", "usage", "users",
+               "verifiers"],
               sorted(os.listdir(MNT + "/cluster")))
     line, = cluster("brokers")
     printed = subprocess.check_output([TOPICFS, "--version"], text=True)

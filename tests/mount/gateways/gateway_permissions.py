@@ -194,6 +194,7 @@ ROUTES: dict[str, tuple[str, str, object]] = {
     "GET files": ("WebSocket", "", None),
     "GET topic-settings": ("", "", None),
     "GET cluster/operations": ("", "", None),
+    "GET cluster/backup": ("", "", None),
     "GET cluster/controller": ("", "", None),
     "GET cluster/stats": ("", "", None),
     "GET transactions": ("", "", None),
