@@ -161,7 +161,7 @@ static int find_letters(struct search *s, int64_t *budget, struct be_why *why)
 			return why_fail(why, got.err, "%s", got.why.text);
 		if (result == READ_END)
 			return s->found.end ? 0 : -ENODATA;
-		for (uint32_t i = 0; i < got.cnt; i++) {
+		for (uint32_t i = 0; got.batch && i < got.cnt; i++) {
 			if (examine(s, &got.recs[i], got.batch->head.leader_epoch)) {
 				s->cursor.offset = got.recs[i].offset + 1;
 				return 0;

@@ -130,6 +130,8 @@ static int take_ack_options(struct word *line, unsigned number, struct ack_line 
 		return r;
 	if (v[LEASE].text && v[HOLDER].text)
 		return refuse(ret_sentence, number, "lease= cannot be combined with holder=");
+	if (a->verb == ACK_RETURN && !v[LEASE].text && !v[HOLDER].text)
+		return refuse(ret_sentence, number, "return needs lease= or holder=");
 	if (v[DELAY].text && !renews && a->verb != ACK_RELEASE)
 		return refuse(ret_sentence, number, "delay.ms= applies only to release and renew");
 	if (v[REASON].text && a->verb != ACK_REJECT && a->verb != ACK_RELEASE)

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: follower
 """With --once, work and pipe exit with 0 only if the records of their start are finished. A worker
 that is stopped together with its job loses no delivery. All of it holds for a thin client too."""
 from queues import *
