@@ -1,13 +1,11 @@
 // Lists a group's dead-letter records with their reasons, and has the broker redrive them.
 
 import { get, send, topicPath } from "./api.js";
-import { confirmIfNeeded } from "./dialog.js";
 import { el, say, stay, table, update } from "./dom.js";
 import { plural } from "./format.js";
 import { recordRow } from "./record.js";
 import { follow, parseRecord } from "./records.js";
-import { describe, isActive, isDone, redrivePath } from "./redrive.js";
-import { hasPolicy } from "./settings.js";
+import { askForChoices, describe, isActive, isDone, needsChoice, redrivePath } from "./redrive.js";
 import { topicLink } from "./topics.js";
 
 const SHOWN = 500;
@@ -22,17 +20,19 @@ function idOf(letter) {
   return `${letter.partition}:${letter.offset}`;
 }
 
-/* Reads the oldest dead letters that have not been redriven. */
-async function findPending(topic, partitions, status, signal) {
+/* Reads the group's oldest dead letters that have not been redriven. Those of older releases do not
+ * name their group. */
+async function findPending(topic, group, partitions, status, signal) {
   const starts = partitions.map(({ partition, start }) =>
     `${partition}:${Math.max(start, status.partitions[partition]?.offset ?? 0)}`);
-  const query = { from: "earliest", to: "latest", after: `earliest;${starts}`, decode: true };
+  const query = { from: "earliest", to: "latest", after: `earliest;${starts}`, decode: true,
+    filter: `not headers["dlq.group"] exists or headers["dlq.group"] = ${JSON.stringify(group)}` };
   const found = [];
   for await (const item of follow(topic, { ...query, signal })) {
     const letter = item?.text && parseRecord(item.text);
     // A record without a source topic is not a dead letter.
-    if (letter && header(letter, "topic") && !isDone(status, letter)
-      && found.push(letter) === SHOWN) break;
+    if (letter && header(letter, "topic") && (header(letter, "group") ?? group) === group
+      && !isDone(status, letter) && found.push(letter) === SHOWN) break;
   }
   return found;
 }
@@ -56,17 +56,6 @@ function rowsOf(letter, state) {
   return letter.row.map(stay);
 }
 
-/* A warning for each topic in which one of these records would become its key's latest value. */
-async function replacements(list) {
-  const names = new Set(list.filter((letter) => letter.key !== null || letter.key64 !== null)
-    .map((letter) => header(letter, "topic")));
-  // The broker reports a topic that is missing or denied.
-  const topics = await Promise.all([...names].map((name) => get(topicPath(name)).catch(() => null)));
-  return topics.filter((one) => one
-    && (String(one.config["key.index"]) === "true" || hasPolicy(one.config, "compact")))
-    .map((one) => `In ${one.topic}, a redriven record replaces any newer value of its key.`);
-}
-
 /* Returns the node to display, and look(topic), which loads that dead-letter topic. */
 export function letters(page, group) {
   const node = el("div.letters"), NONE = { state: "none", partitions: [] };
@@ -74,21 +63,22 @@ export function letters(page, group) {
   let isAsking = false, isDenied = false, isLooking = false, commandCnt = 0;
 
   async function ask(method, body) {
-    const before = status.id, shown = instance;
+    const shown = instance;
     if (method === "POST" && (await get(topicPath(topic))).topic_instance !== shown)
       throw new Error(`Topic ${topic} was deleted and created again, so nothing was redriven.`);
     status = await send(method, redrivePath(topic), body);
-    if (method === "POST" && status.id === before) say("There was nothing left to redrive.");
   }
 
-  /* chosen has the listed records that the command sends. */
-  async function command(method, body, chosen = []) {
+  async function command(method, body, hasChoices = false) {
+    const choose = (reason) =>
+      askForChoices(reason, (choices) => ask(method, { ...body, ...choices }));
     if (isAsking) return;
     isAsking = true;
     draw();
     try {
-      await confirmIfNeeded("Replace newer values?", await replacements(chosen), "Redrive anyway",
-        () => ask(method, body));
+      if (hasChoices) await choose(null);
+      else await ask(method, body).catch((error) =>
+        (needsChoice(error) ? choose(error.message) : Promise.reject(error)));
     } catch (error) {
       say(`Redrive of ${topic}: ${error.message}`, true);
     }
@@ -106,7 +96,7 @@ export function letters(page, group) {
     const stateOf = (letter) => (isDone(status, letter)
       ? el("span.state.good", {}, "redriven")
       : button("button.small", "Redrive", isBusy, "POST",
-        { partition: letter.partition, offset: letter.offset }, [letter]));
+        { partition: letter.partition, offset: letter.offset }));
     // The list is not read again during a redrive.
     const summary = isActive(status) ? "A redrive is in progress. "
       : hasMore ? `At least ${plural(pending.length, "pending record")}; the oldest are listed. `
@@ -114,9 +104,10 @@ export function letters(page, group) {
     update(node,
       el("div.head", {}, el("p.hint", {}, summary,
         "Dead-letter topic: ", el("a", { href: topicLink(topic) }, topic), "."),
-      button("button", "Redrive all", isBusy || !pending.length, "POST", {}, pending)),
+      button("button", "Redrive all", isBusy || !pending.length, "POST", { group }),
+      button("button", "Redrive with choices", isBusy || !pending.length, "POST", { group }, true)),
       el("p.redrive", {}, el(["failed", "waiting"].includes(status.state) ? "span.bad" : "span",
-        { role: "status", tabindex: 0 }, describe(status)),
+        { role: "status", tabindex: 0 }, describe(status, group)),
       isActive(status) && button("button.small", "Cancel redrive", isAsking, "DELETE")),
       table("Dead letters", ["Record", "Time", "Key", "Value", "Reason", "Source", "Status"],
         // The oldest come first, so that a new dead letter moves no row.
@@ -134,7 +125,7 @@ export function letters(page, group) {
     // Records may be large, so read them again only if an offset has changed.
     const offsets = JSON.stringify([topic, partitions.map((p) => [p.start, p.end]), now.partitions]);
     const isCurrent = offsets === listedFor || (isActive(now) && listedFor !== null);
-    const newest = isCurrent ? null : await findPending(topic, partitions, now, signal);
+    const newest = isCurrent ? null : await findPending(topic, group, partitions, now, signal);
     // The response to a command is newer.
     if (commandCnt !== begun) return read(signal);
     status = now;

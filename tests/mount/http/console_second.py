@@ -53,6 +53,32 @@ def check_redrive():
     assert_eq([*range(8)] * 2, [int(line) for line in read("jobs/0").split()])
 
 
+def check_shared_letters():
+    """Two groups consume one topic, and share their dead-letter topic."""
+    for name in "shop", "retry":
+        make_topic(name)
+    append("shop/0", b"for mail\nfor bills\n")
+    for offset, name in enumerate(("mail", "bills")):
+        make_group(name, "dlq=shared")
+        put(name + "/reject", f"shop 0 {offset} bad\n")
+    visit("#/groups/mail/letters")
+    page.see("for mail")
+    assert "for bills" not in page.text()
+    page.click("Redrive all")
+    page.see("bills also consumes shop")
+    page.fill("Send to", "retry")
+    page.click("Start redrive")
+    page.see("Redrove 1 record. Sent to retry.")
+    assert_eq((b"for mail\n", b"for mail\nfor bills\n"), (read("retry/0"), read("shop/0")))
+    visit("#/groups/bills/letters")
+    page.see("That was for the group mail")
+    page.click("Redrive with choices")
+    page.fill("Send even if other groups consume the topic (all-groups)", "on")
+    page.click("Start redrive")
+    page.see("0 pending records")
+    assert_eq(b"for mail\nfor bills\nfor bills\n", read("shop/0"))
+
+
 def token_is_shown():
     return page.js("return document.querySelector('dialog input.mono')?.value")
 
@@ -233,6 +259,7 @@ with Broker():
         sign_in(ROOT)
         page.see("Purge all")
         check_redrive()
+        check_shared_letters()
         check_token()
         check_overwrites()
         check_settings()
