@@ -16,13 +16,22 @@
 /* A worker that polls may never read, so the workers after it wait at most this long. */
 #define TURN_MS 100
 
+/* A topic can have thousands of queues, and a queue thousands of topics. The feed is in both lists,
+ * so the shorter one ends the search. */
 struct coord_feed *feed_find(const struct coord_queue *q, const struct be_topic *t)
 {
-	struct coord_feed *f = t->queues;
+	struct coord_feed *of_topic = t->queues;
 
-	while (f && f->queue != q)
-		f = f->next;
-	return f;
+	for (struct list *pos = q->feeds.next; of_topic && pos != &q->feeds; pos = pos->next) {
+		struct coord_feed *of_queue = LIST_ENTRY(pos, struct coord_feed, link);
+
+		if (of_queue->topic == t)
+			return of_queue;
+		if (of_topic->queue == q)
+			return of_topic;
+		of_topic = of_topic->next;
+	}
+	return NULL;
 }
 
 void qpart_begin(struct coord_part *part)
