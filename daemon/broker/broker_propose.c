@@ -286,7 +286,7 @@ static int check_revision(const struct metadata *md, struct metadata_cmd *cmd,
 {
 	if (cmd->revision && cmd->revision != metadata_applied_index(md))
 		return sentence_fail(ret_message, -ESTALE, REVISION_STALE_TEXT);
-	if (metadata_version(md) < SINCE_SYNC_QUORUM)
+	if (metadata_version(md) < SINCE_REVISIONS)
 		cmd->revision = 0;
 	return 0;
 }

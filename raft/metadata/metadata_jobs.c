@@ -242,7 +242,7 @@ static void assign(struct metadata *md, const struct metadata_assign *a)
 			put_replica(p, &old, old.replicas[i], true);
 	if (old.leaving && old.former[0])
 		memcpy(p->former, old.former, sizeof(p->former));
-	else if (md->upgrade.version >= SINCE_SYNC_QUORUM)
+	else if (md->upgrade.version >= SINCE_FORMER_REPLICAS)
 		memcpy(p->former, old.replicas,
 		       sizeof(*p->former) * MIN(old.replica_cnt, (uint8_t)FACTOR_MAX));
 	metadata_settle(md, t, p);

@@ -45,6 +45,8 @@
 	X(LETTER_OFFSETS, 13) /* A queue stores the offsets of its last dead letters */ \
 	X(BACKUP_NOTICES, 13) /* Leaders reply to NOTICE_BACKUP */ \
 	X(SECOND_PASSWORD, 13) /* "A user can have a second password" */ \
+	X(REVISIONS, 13) /* A command can name the revision that it requires */ \
+	X(FORMER_REPLICAS, 13) /* A moving partition has its earlier replicas */ \
 	X(KEY_CLAIMS, 13) /* An append by key can have no records (replication/part_claim.h) */
 
 /* enum wire_kind */
