@@ -98,7 +98,7 @@ int metadata_check_overrides(const struct metadata *md, const struct metadata_cm
 		return sentence_fail(ret_sentence, -ENOENT, "there is no broker %u", cmd->node);
 	if (cmd->basis && cmd->basis != overrides_basis(current))
 		return sentence_fail(ret_sentence, -EAGAIN, "the broker's settings have changed");
-	if (cmd->node && cmd->override_mask >> OVERRIDE_REMOTE_STORAGE & 1)
+	if (cmd->node && cmd->overrides.set >> OVERRIDE_REMOTE_STORAGE & 1)
 		return sentence_refuse(ret_sentence,
 				       "remote.storage.enable applies to all brokers");
 	for (unsigned i = 0; md->is_cluster && cmd->node && i < OVERRIDE_CNT; i++)

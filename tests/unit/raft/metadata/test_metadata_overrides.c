@@ -89,6 +89,7 @@ static void test_only_a_single_broker_has_its_own_cleanup_policy(void **state)
 
 	assert_int_equal(set(md, 1, "log.cleanup.policy", CLEANUP_COMPACT), -EINVAL);
 	assert_int_equal(set(md, 1, "log.message.timestamp.type", TIMESTAMP_CREATE), -EINVAL);
+	assert_int_equal(set(md, 1, "remote.storage.enable", 1), -EINVAL);
 	assert_int_equal(set(md, 0, "log.cleanup.policy", CLEANUP_COMPACT), 0);
 	metadata_free(md);
 	md = with_brokers(METADATA_BROKER, 1);
@@ -289,7 +290,7 @@ static void test_the_numbers_are_stable(void **state)
 		"auto.create.topics.enable delete.topic.enable allow.everyone.if.no.acl.found "
 		"trash.retention.ms trash.max.disk.percent trash.max.partitions "
 		"internal.election.delay.ms offsets.retention.minutes remote.snapshot.retention.ms "
-		"transactional.id.expiration.ms log.storage.format ");
+		"transactional.id.expiration.ms log.storage.format remote.storage.enable ");
 	buf_fini(&names);
 }
 

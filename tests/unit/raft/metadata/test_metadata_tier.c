@@ -28,7 +28,7 @@ static const struct metadata_topic *topic(const struct metadata *md)
 	return metadata_find_topic(md, "orders");
 }
 
-static struct metadata *tiered(void)
+static struct metadata *untiered(void)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_CREATE, .partition_cnt = 1, .name = "orders" };
 	struct metadata *md = fresh();
@@ -38,7 +38,27 @@ static struct metadata *tiered(void)
 	memcpy(cmd.topic_id, topic_id, 16);
 	assert_int_equal(apply(md, &cmd), 0);
 	assert_null(topic(md)->remote);
+	return md;
+}
+
+static struct metadata *tiered(void)
+{
+	struct metadata *md = untiered();
+
 	assert_int_equal(configure(md, TOPIC_REMOTE_STORAGE, 1), 0);
+	return md;
+}
+
+static struct metadata *tiered_by_default(void)
+{
+	struct metadata_cmd cmd = { .kind = METADATA_OVERRIDES,
+				    .override_mask = 1ULL << OVERRIDE_REMOTE_STORAGE,
+				    .overrides.set = 1ULL << OVERRIDE_REMOTE_STORAGE,
+				    .overrides.values[OVERRIDE_REMOTE_STORAGE] = 1 };
+	struct metadata *md = untiered();
+
+	assert_int_equal(apply(md, &cmd), 0);
+	assert_int_equal(metadata_tier_use(md, topic(md)), TIER_USED);
 	return md;
 }
 
@@ -202,6 +222,28 @@ static void test_compaction_is_rejected_while_there_are_ranges(void **state)
 	metadata_free(md);
 }
 
+static int evict(struct metadata *md, uint64_t to)
+{
+	struct metadata_cmd cmd = command(md, TIER_EVICT);
+
+	cmd.tier.generation = to;
+	return apply(md, &cmd);
+}
+
+static void test_an_eviction_and_compaction_exclude_each_other(void **state)
+{
+	struct metadata *md = tiered_by_default();
+
+	assert_int_equal(submit(md, upload(md, 10)), 0);
+	assert_int_equal(evict(md, 5), 0);
+	md = read_again(md);
+	assert_int_equal(configure(md, TOPIC_CLEANUP_POLICY, CLEANUP_COMPACT), -EINVAL);
+	trim(md, 5);
+	assert_int_equal(configure(md, TOPIC_CLEANUP_POLICY, CLEANUP_COMPACT), 0);
+	assert_int_equal(evict(md, 10), -ECANCELED);
+	metadata_free(md);
+}
+
 static void test_an_internal_topic_cannot_be_tiered(void **state)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_CREATE_INTERNAL,
@@ -277,6 +319,7 @@ int main(void)
 		cmocka_unit_test(test_an_upload_never_lowers_the_log_start),
 		cmocka_unit_test(test_a_deleted_topic_stays_until_it_is_forgotten),
 		cmocka_unit_test(test_compaction_is_rejected_while_there_are_ranges),
+		cmocka_unit_test(test_an_eviction_and_compaction_exclude_each_other),
 		cmocka_unit_test(test_an_internal_topic_cannot_be_tiered),
 		cmocka_unit_test(test_golden_bytes),
 		cmocka_unit_test(test_a_rescue_starts_a_new_incarnation),
