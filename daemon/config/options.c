@@ -355,7 +355,7 @@ static const struct subcommand subcommands[] = {
 	  "  echo 'drain 3' | topicfs file data write cluster/control\n"
 	  "\n" HELP_ONLY URL_HELP,
 	  parse_file, OPERATE, COMMAND_FILE },
-	{ "work", "--mount DIR|--url URL [OPTION]... GROUP TOPIC -- COMMAND [ARGUMENT]...",
+	{ "work", "[OPTION]... GROUP TOPIC -- COMMAND [ARGUMENT]...",
 	  "Run a command for each record of a queue or group",
 	  "The value is on standard input. The variables TOPICFS_JOB_KEY, TOPICFS_JOB_OFFSET and\n"
 	  "TOPICFS_JOB_DELIVERIES describe the record. Exit status 0 accepts or commits the "
@@ -366,12 +366,16 @@ static const struct subcommand subcommands[] = {
 	  "Example:\n"
 	  "  topicfs work --mount mnt --jobs 8 resize photos -- ./resize\n"
 	  "\n"
-	  "  --mount DIR    the mount point; without a mount, use --data DIR or --socket PATH\n"
+	  "  --mount DIR    the mount point (default: the only one), or --data DIR or --socket "
+	  "PATH\n"
 	  "  --jobs N       commands that run at a time, 1 to 200 (default 1)\n"
 	  "  --renew        renew the leases of running jobs, so that they can outlast lease.ms\n"
-	  "  --once         exit when no record is available\n" HELP_ONLY URL_HELP,
+	  "  --batch N      give each command up to N records; this allows pipe's --format,\n"
+	  "                 --allow-unread, --attempts, --dead-letters and --max-failures\n"
+	  "  --once         exit after the records that exist at the start; with 75 if some "
+	  "remain\n" HELP_ONLY URL_HELP,
 	  parse_work, PROCESS, COMMAND_WORK },
-	{ "pipe", "--mount DIR|--url URL [OPTION]... GROUP FROM TO -- COMMAND [ARGUMENT]...",
+	{ "pipe", "[OPTION]... GROUP FROM TO -- COMMAND [ARGUMENT]...",
 	  "Run a filter from one topic to another, exactly once",
 	  "The command gets batches of lines from the topic FROM. If it exits with 0, its output\n"
 	  "is appended to TO, and the offsets of GROUP are committed in the same transaction.\n"
@@ -382,17 +386,20 @@ static const struct subcommand subcommands[] = {
 	  "  topicfs pipe --mount mnt big orders big-orders -- \\\n"
 	  "      jq -nc 'inputs | select(.amount > 100)'\n"
 	  "\n"
-	  "  --mount DIR    the mount point; without a mount, use --data DIR or --socket PATH\n"
+	  "  --mount DIR    the mount point (default: the only one), or --data DIR or --socket "
+	  "PATH\n"
 	  "  --format FORMAT\n"
 	  "                 lines for values (default), or json for whole records\n"
-	  "  --once         exit after the records that exist at the start\n"
+	  "  --once         exit after the records that exist at the start; with 75 if some "
+	  "remain\n"
 	  "  --batch N      the most records per run, 1 to 1000000 (default 100000)\n"
 	  "  --attempts N   runs of a single record until it is bad, 1 to 1000 (default 3)\n"
 	  "  --allow-unread commit a batch even if the command has not read all of it\n"
 	  "  --dead-letters\n"
 	  "                 move a bad record to the dead-letter topic instead of stopping\n"
 	  "  --max-failures N\n"
-	  "                 stop at this many bad records in a row, 2 to 10000 (default "
+	  "                 stop a partition at this many bad records in a row, 2 to 10000 "
+	  "(default "
 	  "10)\n" HELP_ONLY URL_HELP,
 	  parse_pipe, PROCESS, COMMAND_PIPE },
 	{ "sandbox", "[OPTION]... [-- COMMAND [ARGUMENT]...]",
