@@ -59,7 +59,7 @@ http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
 	console/style.css console/tabs.js console/topic.js console/topics.js \
 	console/transactions.js console/trash.js console/value.js \
 	console/access.js console/acls.js console/quotas.js console/users.js \
-	console/clicks.js console/login.js \
+	console/backup.js console/clicks.js console/login.js \
 	console/link.js console/linkcommands.js console/links.js console/linktables.js
 programs/http_CHECKS := http_publish http_users console_groups console_records http_consume \
 	http_group http_joined

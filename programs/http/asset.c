@@ -26,6 +26,7 @@ INCLUDE(icon, "programs/http/console/icon.svg");
 INCLUDE_SCRIPT(access);
 INCLUDE_SCRIPT(acls);
 INCLUDE_SCRIPT(api);
+INCLUDE_SCRIPT(backup);
 INCLUDE_SCRIPT(broker);
 INCLUDE_SCRIPT(browse);
 INCLUDE_SCRIPT(chart);
@@ -76,6 +77,7 @@ static const struct asset assets[] = {
 	SCRIPT(access),
 	SCRIPT(acls),
 	SCRIPT(api),
+	SCRIPT(backup),
 	SCRIPT(broker),
 	SCRIPT(browse),
 	SCRIPT(chart),

@@ -1,6 +1,7 @@
 // The overview page: cluster health, throughput and latency.
 
 import { get } from "./api.js";
+import { backupGaps, backupLoader, backupSummary } from "./backup.js";
 import { chart } from "./chart.js";
 import { el, stay, table } from "./dom.js";
 import { bytes, count, latency, plural, rate, time } from "./format.js";
@@ -46,7 +47,7 @@ export function localBytes(partitions) {
   return partitions.reduce((sum, p) => sum + Math.max(p.local_bytes ?? p.size, 0), 0);
 }
 
-function tiles(cluster) {
+function tiles(cluster, backup) {
   const partitions = usersPartitions(cluster);
   const topics = new Set(partitions.map((p) => p.topic));
   const up = cluster.brokers.filter((b) => b.state === "up").length;
@@ -59,6 +60,7 @@ function tiles(cluster) {
       (partitions.some((p) => p.cleaned !== undefined) ? "at most " : "")
       + plural(partitions.reduce((sum, p) => sum + p.end - p.start, 0), "record")),
     tierTiles(partitions),
+    backup && tile(...backupSummary(backup)),
     tile(brokerDisks().length > 1 ? "Least disk free" : "Disk free",
       bytes(sample?.disk_free_bytes),
       `writes are rejected below ${bytes(sample?.disk_reserve_bytes)}`));
@@ -110,7 +112,7 @@ function errorTable(errors) {
 }
 
 export async function overview(page) {
-  const { signal } = page, operationTable = operationView(page);
+  const { signal } = page, operationTable = operationView(page), loadBackup = backupLoader(signal);
   const records = chart("Records per second", rate);
   const traffic = chart("Bytes per second", bytes);
   const publishing = chart("Publish latency", latency);
@@ -124,14 +126,14 @@ export async function overview(page) {
   onSample(draw, signal);
   draw();
   return async () => {
-    const [cluster, { errors }, { operations }, { problems }] = await Promise.all([
+    const [cluster, { errors }, { operations }, { problems }, backup] = await Promise.all([
       get("cluster", signal), get(`errors?max_errors=${ERRORS}`, signal),
-      get("cluster/operations", signal), get("health", signal)]);
+      get("cluster/operations", signal), get("health", signal), loadBackup()]);
     const moves = operationTable(operations, cluster, problems);
     return [
       el("h1", {}, "Overview"),
       el("section.problems", {}, el("h2", {}, "Problems"), problemTable(problems, cluster)),
-      tiles(cluster),
+      tiles(cluster, backup),
       el("div.charts", {}, stay(records), stay(traffic), stay(publishing)),
       el("p.hint", {}, "The charts show up to an hour of samples collected by this tab. Reads in "
         + "the lines format are counted in bytes only.", lastSample()
@@ -139,6 +141,7 @@ export async function overview(page) {
         && " Bytes and records out omit the brokers that are down."),
       el("section", {}, el("h2", {}, "Busiest partitions"), busiestTable()),
       el("section", {}, el("h2", {}, "Brokers"), brokers(cluster, problems)),
+      backup && backupGaps(backup),
       operations.length > 0 && el("section", {}, el("h2", {}, "Partition moves"), moves),
       el("section", {}, el("h2", {}, "Recent errors"), errorTable(errors)),
     ];
