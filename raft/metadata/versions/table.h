@@ -47,6 +47,7 @@
 	X(SECOND_PASSWORD, 13) /* "A user can have a second password" */ \
 	X(REVISIONS, 13) /* A command can name the revision that it requires */ \
 	X(FORMER_REPLICAS, 13) /* A moving partition has its earlier replicas */ \
+	X(SLASHED_SUBJECTS, 13) /* "A topic's `schema` can be a subject with a slash" */ \
 	X(KEY_CLAIMS, 13) /* An append by key can have no records (replication/part_claim.h) */
 
 /* enum wire_kind */

@@ -76,7 +76,7 @@ unsigned metadata_settings_since(const struct metadata_cmd *cmd)
 		since = MAX(since, change_since(SETTING_OF_TOPIC, c->setting, c->reset, value));
 		if (c->setting == TOPIC_SCHEMA && !c->reset && c->text &&
 		    memchr(c->text, '%', c->text_len))
-			since = MAX(since, (unsigned)SINCE_SYNC_QUORUM);
+			since = MAX(since, (unsigned)SINCE_SLASHED_SUBJECTS);
 	}
 	for (unsigned i = 0; i < cmd->group_change_cnt; i++) {
 		const struct setting_change *c = &cmd->group_changes[i];

@@ -440,6 +440,41 @@ static void test_a_cancellation_keeps_the_replicas_that_are_in_sync(void **state
 	metadata_free(md);
 }
 
+static void test_a_cancellation_restores_the_order_after_a_snapshot(void **state)
+{
+	const struct metadata_cmd finalize = { .kind = METADATA_VERSION,
+					       .upgrade.version = SINCE_FORMER_REPLICAS };
+	const uint32_t wanted[FACTOR_MAX] = { 1, 2, 3 };
+	struct metadata *md = four(), *loaded = NULL;
+	uint32_t nodes[FACTOR_MAX];
+	struct buf snapshot = { 0 };
+
+	assert_int_equal(apply(md, &finalize), 0);
+	assert_int_equal(assign(md, "t", 3, 2, 4), 0);
+	assert_int_equal(assign(md, "t", 2, 4, 3), 0);
+	metadata_encode(md, &snapshot);
+	assert_int_equal(metadata_decode(snapshot.data, snapshot.len, &loaded), 0);
+	assert_true(metadata_revert(loaded, metadata_find_topic(loaded, "t"), 0, nodes));
+	assert_memory_equal(nodes, wanted, sizeof(wanted));
+	buf_fini(&snapshot);
+	metadata_free(loaded);
+	metadata_free(md);
+}
+
+static void test_a_command_with_an_outdated_revision_fails(void **state)
+{
+	struct metadata *md = three();
+	struct metadata_cmd cmd = { .kind = METADATA_CONFIG,
+				    .changes = { { .setting = TOPIC_PREALLOCATE, .num = 1 } },
+				    .change_cnt = 1,
+				    .revision = metadata_applied_index(md) };
+
+	memcpy(cmd.topic_id, metadata_find_topic(md, "t")->id, 16);
+	assert_int_equal(apply(md, &cmd), 0);
+	assert_int_equal(apply(md, &cmd), -ESTALE);
+	metadata_free(md);
+}
+
 static void test_a_change_with_an_outdated_basis_fails(void **state)
 {
 	struct metadata *md = three();
@@ -551,6 +586,8 @@ int main(void)
 		cmocka_unit_test(test_a_new_partition_follows_its_assignment),
 		cmocka_unit_test(test_a_lower_factor_keeps_a_replica_with_all_records),
 		cmocka_unit_test(test_a_cancellation_keeps_the_replicas_that_are_in_sync),
+		cmocka_unit_test(test_a_cancellation_restores_the_order_after_a_snapshot),
+		cmocka_unit_test(test_a_command_with_an_outdated_revision_fails),
 		cmocka_unit_test(test_a_change_with_an_outdated_basis_fails),
 		cmocka_unit_test(test_spreading_moves_the_offsets_to_all_brokers),
 		cmocka_unit_test(test_a_request_to_spread_lets_only_the_data_topic_grow),
