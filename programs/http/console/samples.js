@@ -266,8 +266,8 @@ export function rateNow(name) {
   return grown >= 0 ? (grown * 1000) / (b.time - a.time) : null;
 }
 
-/* Maps each group to the change of its total lag per second in the last minute. The change is 0 if
- * the lag only fluctuates, and a group with too few samples is missing. */
+/* Maps each group to the change of its total lag per second in the last minute. A group is missing if
+ * it has too few samples, or if its lag only fluctuates. */
 export function lagTrends() {
   const totals = new Map(), trends = new Map();
   for (const { time, series } of samples.slice(-KEPT_SHORT)) {
@@ -287,8 +287,8 @@ export function lagTrends() {
     const lags = points.map(({ lag }) => lag), last = points.at(-1);
     const [early, late] = [lags.slice(0, lags.length >> 1), lags.slice(-(lags.length >> 1))];
     const isClear = Math.min(...late) > Math.max(...early)
-      || Math.max(...late) < Math.min(...early);
-    trends.set(group, isClear ? ((last.lag - first.lag) * 1000) / (last.time - first.time) : 0);
+      || Math.max(...late) < Math.min(...early) || lags.every((lag) => lag === last.lag);
+    if (isClear) trends.set(group, ((last.lag - first.lag) * 1000) / (last.time - first.time));
   }
   return trends;
 }
