@@ -81,7 +81,7 @@
 	X(WIRE_COMPRESSED, 9) \
 	X(WIRE_STOP, 9) \
 	X(WIRE_TRIMMED, 10) \
-	X(WIRE_PROBE, 13) /* "Partitions continue without a broker that is paused or slow to reach" */
+	X(WIRE_PROBE, 13) /* "Partitions continue without a broker that responds late" */
 
 /* enum forwarded_kind */
 #define FORWARDED_VERSIONS(X) \
