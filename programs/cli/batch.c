@@ -126,7 +126,6 @@ bool batch_was_read(int fd, size_t input_len, const char *program, struct refusa
 	return len >= input_len ||
 	       refuse(r, EINVAL,
 		      "%.100s exited after reading %zu of %zu bytes, so its batch was not "
-		      "committed; make it read all input, pass single records with --batch 1, or "
-		      "skip the rest with --allow-unread",
-		      program, len, input_len);
+		      "committed; make it read all input, %sor skip the rest with --allow-unread",
+		      program, len, input_len, len ? "pass single records with --batch 1, " : "");
 }

@@ -124,17 +124,16 @@ static bool is_executable(const char *path)
 	return !stat(path, &st) && S_ISREG(st.st_mode) && !access(path, X_OK);
 }
 
-static bool is_in_path(const char *program)
+static bool find_program(const char *program, char path[PATH_MAX])
 {
 	const char *dirs = getenv("PATH");
-	char path[PATH_MAX];
 
 	if (strchr(program, '/'))
-		return is_executable(program);
+		return snprintf(path, PATH_MAX, "%s", program) < PATH_MAX && is_executable(path);
 	for (dirs = dirs ? dirs : "/bin:/usr/bin";; dirs++) {
 		int len = (int)strcspn(dirs, ":");
 
-		snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len ? "/" : "", program);
+		snprintf(path, PATH_MAX, "%.*s%s%s", len, dirs, len ? "/" : "", program);
 		if (is_executable(path))
 			return true;
 		dirs += len;
@@ -143,8 +142,36 @@ static bool is_in_path(const char *program)
 	}
 }
 
+/* Whether a carriage return ends the name of a script's interpreter. One after an option is left to
+ * the interpreter, because some accept it. */
+static bool has_crlf_interpreter(const char *path)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	char line[256] = "", *rest;
+	const char *name;
+	ssize_t len;
+
+	if (fd < 0)
+		return false;
+	len = read(fd, line, sizeof(line) - 1);
+	close(fd);
+	if (len < 2 || strncmp(line, "#!", 2) != 0)
+		return false;
+	line[strcspn(line, "\n")] = '\0';
+	name = strtok_r(line + 2, " \t", &rest);
+	if (name && !strcmp(name, "/usr/bin/env"))
+		name = strtok_r(NULL, " \t", &rest);
+	return name && *name != '-' && name[strlen(name) - 1] == '\r';
+}
+
 bool child_can_run(const char *program, struct refusal *r)
 {
-	return is_in_path(program) ||
-	       refuse(r, ENOENT, "cannot run %s: there is no such executable file", program);
+	char path[PATH_MAX];
+
+	if (!find_program(program, path))
+		return refuse(r, ENOENT, "cannot run %s: there is no such executable file",
+			      program);
+	return !has_crlf_interpreter(path) ||
+	       refuse(r, ENOENT, "cannot run %s: its first line ends with CRLF; convert it to LF",
+		      program);
 }

@@ -55,6 +55,22 @@ static const struct batch_record *first_of_partition(const struct pipe *p, uint3
 	return rec;
 }
 
+/* Returns the partition with the most failures, given that the first cnt records have failed. In a
+ * tie, the later one wins. */
+static uint32_t worst_partition(struct pipe *p, uint32_t cnt)
+{
+	struct pipe_partition *parts = pipe_partitions(p);
+	const struct batch_record *recs = pipe_records(p);
+	uint32_t most = recs->partition;
+
+	for (uint32_t i = 0; i < cnt; i++)
+		parts[recs[i].partition].bad_cnt = parts[recs[i].partition].failure_cnt;
+	for (uint32_t i = 0; i < cnt; i++)
+		if (++parts[recs[i].partition].bad_cnt >= parts[most].bad_cnt)
+			most = recs[i].partition;
+	return most;
+}
+
 /* Leaves the record's partition for the rest of the session. The command may be broken, so no
  * record becomes a dead letter before it has succeeded again. */
 static bool stall(struct pipe *p, const struct batch_record *rec)
@@ -94,8 +110,10 @@ static bool on_record_failed(struct pipe *p)
 		return give_up(p, "its output does not fit into a transaction");
 	if (!o->has_dead_letters)
 		return give_up(p, "fix the command, or skip such records with --dead-letters");
+	p->failure_cnt = MAX(p->failure_cnt, pipe_partitions(p)[rec->partition].failure_cnt);
+	/* The last failure may be the only one of a healthy partition. */
 	if (p->failure_cnt + s->bad_cnt + 1 >= (o->failure_max ?: FAILURES))
-		return stall(p, first_of_partition(p, rec->partition));
+		return stall(p, first_of_partition(p, worst_partition(p, s->bad_cnt + 1)));
 	buf_printf(&s->reasons, "%.*s%s%s\n", (int)strcspn(p->refusal.detail, "\n"),
 		   p->refusal.detail, *p->errors ? ": " : "", p->errors);
 	s->bad_cnt++;

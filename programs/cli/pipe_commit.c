@@ -235,9 +235,9 @@ static bool read_committed(struct pipe *p, uint32_t partition)
 		return false;
 	if (text_line(&p->text, &pos, &line) && text_word(&line, &offset))
 		text_word(&line, &note);
+	part->failure_cnt = 0;
 	if (word_take_prefix(&note, FAILURES_PREFIX))
-		p->failure_cnt =
-			(uint32_t)MAX(p->failure_cnt, MIN(word_uint(note), (uint64_t)INT32_MAX));
+		part->failure_cnt = (uint32_t)MIN(word_uint(note), (uint64_t)INT32_MAX);
 	part->next = (int64_t)word_uint(offset);
 	part->has_next = true;
 	return true;

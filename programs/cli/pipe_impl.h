@@ -36,12 +36,14 @@
 #define PIPE_NAME_LEN (NODE_NAME_MAX + 1)
 
 struct pipe_partition {
-	int64_t read_to;   /* the offset after the last record read; 0: none */
-	int64_t synced_to; /* read_to at the last sync of the partition */
-	bool is_stalled;   /* at too many bad records; the session ignores the rest */
+	int64_t read_to;      /* the offset after the last record read; 0: none */
+	int64_t synced_to;    /* read_to at the last sync of the partition */
+	bool is_stalled;      /* at too many bad records; the session ignores the rest */
+	uint32_t failure_cnt; /* bad records in a row, as stored with the committed offset */
 	/* Scratch values of pipe_verify() and pipe_commit(). */
 	int64_t next;
 	bool is_assigned, has_next;
+	uint32_t bad_cnt; /* a scratch value for the choice of the partition to stall */
 };
 
 struct pipe_input {

@@ -189,7 +189,11 @@ static bool acknowledge(struct worker *w, const char *verb, uint32_t first, uint
 			cnt = 1;
 			continue;
 		}
-		work_report(&job, "not acknowledged, so it may run again: ", w->refusal.detail);
+		if (w->refusal.err == ESTALE && strstr(w->refusal.detail, "a dead letter"))
+			work_report(&job, "not acknowledged: ", "it has become a dead letter");
+		else
+			work_report(&job,
+				    "not acknowledged, so it may run again: ", w->refusal.detail);
 		if (w->refusal.err != ESTALE)
 			return false;
 		explain_lost_lease(w, &job,

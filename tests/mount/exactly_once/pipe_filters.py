@@ -80,6 +80,8 @@ def unread_input():
     one = ["sh", "-c", 'read -r x; echo "$x"']
     for command in ["true"], one, ["head", "-n", "2"], ["sh", "-c", ": </dev/stdin"]:
         assert "--allow-unread" in pipe("unread", command, "--dead-letters", status=1)
+    assert "--batch 1" in pipe("unread", one, status=1)
+    assert "--batch 1" not in pipe("unread", ["true"], "--batch", "1", status=1)
     pipe("unread", one, "--batch", "1")
     for command in (["cat", "/dev/stdin"], ["awk", "1", "/dev/stdin"], ["sort"], ["grep", "."],
                     [sys.executable, "-c", "import mmap, os; os.write(1, mmap.mmap(0, 0))"]):
@@ -131,6 +133,41 @@ def stalled_partition():
     pipe("row", NO_BAD, *options, "5")
     assert_eq(([b"1", b"2", b"3", b"3"], 5),
               (sorted(read("row-out/0").split()), len(letters("row"))))
+
+
+def failures_of_two_partitions():
+    """A single bad record does not stop its partition because it follows those of another one."""
+    for many, one in (0, 1), (1, 0):
+        name = f"two{many}"
+        prepare(name, b"")
+        configure(name, "num.partitions=2")
+        append(f"{name}/{many}", b"bad\n" * 3)
+        append(f"{name}/{one}", b"bad\n1\n")
+        command = argv(name, NO_BAD, "--once", "--dead-letters", "--attempts", "1",
+                       "--max-failures", "4")
+        said = subprocess.run(command, capture_output=True, text=True, timeout=30,
+                              check=False).stderr
+        assert_eq(b"1\n", read(name + "-out/0"), said)
+        run(*command)
+        assert_eq(4, len(letters(name)))
+        # The same holds for the failures of an earlier run.
+        append(f"{name}/{many}", b"2\nbad\nbad\nbad\n")
+        run(*command)
+        append(f"{name}/{many}", b"bad\n")
+        append(f"{name}/{one}", b"bad\n3\n")
+        run(*command, status=1)
+        assert_eq(b"1\n2\n3\n", read(name + "-out/0"))
+
+
+def windows_scripts():
+    """An interpreter that cannot be found must not turn good records into dead letters."""
+    script = CASE_DIR + "/script"
+    prepare("script", b"1\n")
+    for first_line, status in (b"#!/bin/sh\r", 1), (b"#! /usr/bin/env sh\r", 1), (b"#!/bin/sh", 0):
+        with open(os.open(script, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o755), "wb") as out:
+            out.write(first_line + b"\ncat #\r\n")
+        assert_eq(bool(status), "CRLF" in pipe("script", [script], "--dead-letters", status=status))
+    assert_eq(b"1\n", read("script-out/0"))
 
 
 def rejected_output():
@@ -290,7 +327,7 @@ with Broker("--set", "transaction.buffer.bytes=1000000",
     for test in (refusals, odd_records, large_batches, bad_records, rejected_output, slow_command,
                  partition_moves_during_a_run, incomplete_runs, work_once, unread_input,
                  group_names, instances_create_a_group_together, input_recreated_during_a_run,
-                 stalled_partition):
+                 stalled_partition, failures_of_two_partitions, windows_scripts):
         test()
     assert_eq([], [name for name in os.listdir(MNT + "/transactions") if "returned" not in name])
     stops_while_the_broker_hangs(running)

@@ -93,7 +93,9 @@ def late_accept(name):
     worker, _ = start_blocked("work", "--once", name, name)
     wait_until(lambda: depth(name) == {"dead_lettered": 1})
     os.write(gate, b"\n")
-    assert re.search("(?s)has become a dead letter.*--renew", finish(worker)[1])
+    said = finish(worker)[1]
+    assert re.search("(?s)has become a dead letter.*--renew", said), said
+    assert "run again" not in said and "line 1" not in said, said
 
 
 def new_group(name):
