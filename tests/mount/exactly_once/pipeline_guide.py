@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 # flags: slow timeout=120
 """The guide's pipeline runs as written, and gives exact totals while its stages and a broker are
-killed and its runs overlap."""
+killed and its runs overlap. One of each two runs is on a thin client."""
 import collections
+import contextlib
 import pathlib
 import random
 
-from three import *
+from thin import *
 from transcript import SOURCE, check_page, make_run
 
 PAGE = "docs/guides/pipelines.md"
@@ -22,6 +23,14 @@ def save_scripts(directory):
         pathlib.Path(directory, name).chmod(0o755)
 
 
+def save_thin_script():
+    """The guide says to omit --mount on a thin client."""
+    code = pathlib.Path(CASE_DIR, "run-pipeline").read_text()
+    script = pathlib.Path(CASE_DIR, "run-thin")
+    script.write_text(code.replace('--mount "$1"', ""))
+    script.chmod(0o755)
+
+
 def log_sales():
     with open(CASE_DIR + "/sales.log", "a", encoding="ascii") as log:
         for _ in range(2000):
@@ -33,8 +42,9 @@ def log_sales():
             print(bad_lines[-1], "2026-10-01 anna 0", sep="\n", file=log)
 
 
-def start_run(node):
-    return subprocess.Popen(["./run-pipeline", node.mnt], cwd=CASE_DIR, stdout=subprocess.PIPE,
+def start_run(mount):
+    script = "./run-thin" if isinstance(mount, ThinMount) else "./run-pipeline"
+    return subprocess.Popen([script, mount.mnt], cwd=CASE_DIR, stdout=subprocess.PIPE,
                             text=True, start_new_session=True)
 
 
@@ -59,17 +69,26 @@ with make_run() as checkout:
     check_page(PAGE, checkout)
 
 save_scripts(CASE_DIR)
+save_thin_script()
 os.mkdir(CASE_DIR + "/parts")
-with Cluster() as cluster:
+with Cluster() as cluster, contextlib.ExitStack() as stack:
+    urls = ",".join(stack.enter_context(Gateway(data=node.data)).url for node in cluster)
+    thin = stack.enter_context(ThinMount("thin-mount", urls))
+    os.environ.update(TOPICFS_URL=urls, TOPICFS_CA_FILE=CA_FILE, TOPICFS_TOKEN_FILE=token_file())
     for line in b"create sales-log\n", b"create sales num.partitions=3\n":
         cluster[1].append("cluster/control", line)
     os.mkdir(cluster[1].path("groups/parse"))
-    cluster[1].append("groups/parse/config", b"commit=manual\nredelivery.backoff.ms=0\n")
+    os.mkdir(cluster[1].path("groups/store"))
+    # A killed thin client keeps its partitions for the session timeout.
+    for name in "parse", "store":
+        cluster[1].append(f"groups/{name}/config",
+                          b"commit=manual\nredelivery.backoff.ms=0\nsession.timeout.ms=3000\n")
     cluster.converge("sales-log", "sales")
     for turn in range(9):
         log_sales()
         victim = cluster[int(cluster[1].status("__consumer_offsets")[0]["leader"])]
-        runs = [start_run(node) for node in cluster if node is not victim]
+        mounts = [thin, next(node for node in cluster if node is not victim)]
+        runs = [start_run(mount) for mount in (mounts if turn % 4 < 2 else mounts[::-1])]
         stage = (b"pipe", b"work")[turn % 2]
         wait_until(lambda first=runs[0], word=stage: is_in_stage(first, word), 30)
         pause(rng.random() / 20)
@@ -84,6 +103,8 @@ with Cluster() as cluster:
             victim.wait_ready()
             for name in "__consumer_offsets", "sales-log", "sales":
                 cluster.wait_in_sync(name)
-    wait_until(lambda: not finish(start_run(cluster[1])), 30)
+    for last in thin, cluster[1]:
+        log_sales()
+        wait_until(lambda mount=last: not finish(start_run(mount)), 30)
     if bad_lines:
         assert_eq(bad_lines, cluster[1].read("topics/parse.dlq/all").decode().split())
