@@ -335,7 +335,7 @@ int letter_erasure_begin(struct broker *b, const struct be_topic *t, struct word
 		list_init(all);
 	list_put(all, &s->link);
 	err = list_topics(s);
-	if (err || !s->ids.len) {
+	if (err) {
 		search_free(s);
 		return err;
 	}

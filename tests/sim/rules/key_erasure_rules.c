@@ -116,6 +116,18 @@ static void records_are_hidden_before_the_rewrite(struct program *p)
 	await_erasure(p);
 }
 
+/* The dead letter stands for one that was being stored, and it is its topic's first. */
+static void a_late_dead_letter_is_erased(struct program *p)
+{
+	erase(p);
+	MUST(p, !program_mkdir(p, program_mount(p), "g.dlq"));
+	script_put(p, "g.dlq/0.json",
+		   "{\"key\":\"b\",\"value\":\"" SECRET "1\",\"headers\":{\"dlq.topic\":\"" TOPIC
+		   "\",\"dlq.offset\":\"0\"}}\n");
+	UNTIL(p, reads(p, 0, "g.dlq/0", "\n") || (program_sleep(p, 50000), false));
+	await_erasure(p);
+}
+
 static void an_open_file_loses_the_records(struct program *p)
 {
 	struct open_file reader;
@@ -422,6 +434,8 @@ static void pending_erasures_are_bounded(struct program *p)
 static const struct script all[] = {
 	RULE(records_are_hidden_before_the_rewrite, 1),
 	RULE(records_are_hidden_before_the_rewrite, 5),
+	RULE(a_late_dead_letter_is_erased, 1),
+	RULE(a_late_dead_letter_is_erased, 3),
 	RULE(an_open_file_loses_the_records, 1),
 	RULE(a_power_loss_does_not_end_the_erasure, 1),
 	RULE(a_power_loss_does_not_end_the_erasure, 3),
