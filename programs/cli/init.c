@@ -140,11 +140,15 @@ static void print_renewal(const struct init_plan *plan)
 static void print_steps(const struct init_plan *plan)
 {
 	const struct init_broker *end = plan->brokers + plan->cnt;
+	bool has_survivor = false;
 
+	for (const struct init_broker *b = plan->brokers; b < end; b++)
+		has_survivor |= !b->is_chosen;
 	if (plan->mode == INIT_REPLACE)
-		puts("First replace each new broker.conf with that of a surviving broker, and "
-		     "repeat "
-		     "any edits of options.");
+		printf("First %s, and repeat any edits of options.\n",
+		       has_survivor
+			       ? "replace each new broker.conf with that of a surviving broker"
+			       : "put remote.storage.url and your settings into each broker.conf");
 	puts("Copy each numbered directory to its host, and start the broker there:");
 	for (const struct init_broker *b = plan->brokers; b < end; b++)
 		if (b->is_chosen)

@@ -97,6 +97,12 @@ assert b"Authority Key" not in run("openssl x509 -in ca/ca.pem -noout -text", cw
 run("openssl verify -check_ss_sig -CAfile ca/ca.pem ca/1.pem", cwd=HOME)
 run(TOPICFS, "cert", "--reissue", "1/certs", cwd=HOME, status=1)
 
+# No broker has survived, so there is no broker.conf to take.
+for node in "123":
+    shutil.rmtree(HOME / node)
+said = init("--replace", "1", "2", "3").stdout
+assert "remote.storage.url" in said and "surviving" not in said, said
+
 fails("./admin exists", "a")
 fails("File too large", "--add", "a", preexec_fn=limit_file_size)
 (HOME / "4").mkdir()
