@@ -292,13 +292,30 @@ static void check_topic(struct tiering *all, struct be_topic *t, struct health *
 			      health_age((int64_t)sums[LAG_SECONDS] * 1000).text);
 }
 
+/* Nothing uploads the partitions that a broker without a store leads. */
+static void check_missing_url(const struct host *host, struct health *h)
+{
+	for (size_t i = 0; !host_is_mount(host) && i < host->topics.cnt; i++) {
+		const struct be_topic *t = tiered_at(host, i);
+
+		if (!t || !t->tiering->uploads)
+			continue;
+		health_report(h, HEALTH_STORE_UNAVAILABLE, HEALTH_SELF, 0,
+			      "records stay on the local disk: this broker lacks the setting "
+			      "remote.storage.url; add it to broker.conf and restart the broker");
+		return;
+	}
+}
+
 void tiering_health(struct tiering *all, struct health *h)
 {
 	const struct host *host = all->host;
 	uint64_t repair_cnt;
 
-	if (!host->bucket)
+	if (!host->bucket) {
+		check_missing_url(host, h);
 		return;
+	}
 	if (is_unavailable(all))
 		health_report(h, HEALTH_STORE_UNAVAILABLE, HEALTH_SELF, 0,
 			      "records stay on the local disk: %s", all->outage);

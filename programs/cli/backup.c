@@ -74,6 +74,8 @@ static int report(const struct buf *text)
 		       tiered_cnt == 1 ? "" : "s");
 		return fflush(stdout) ? EXIT_FAILURE : EXIT_SUCCESS;
 	}
+	/* The result must be the last line if both streams go to one file. */
+	fflush(stdout);
 	fputs("topicfs backup: the backup is incomplete: ", stderr);
 	explain(result);
 	return EXIT_FAILURE;

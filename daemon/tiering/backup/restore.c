@@ -234,10 +234,17 @@ static void report_topics(const struct metadata *md)
 {
 	const struct metadata_topic *t;
 
-	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)); i++)
+	for (uint32_t i = 0; (t = metadata_live_topic_at(md, i)); i++) {
+		const enum tier_use use = metadata_tier_use(md, t);
+
 		if (!t->remote && !t->is_internal)
 			printf("%s: has no records, because it did not use tiered storage\n",
 			       t->name);
+		else if (use == TIER_OPTED_OUT || use == TIER_UNUSED)
+			printf("%s: may lack its newer records, because it had stopped using "
+			       "tiered storage\n",
+			       t->name);
+	}
 }
 
 /* The restored cluster knows none of them. */

@@ -4,9 +4,9 @@
 import shutil
 
 from backups import *
+from clients import Kafka, short
 from health import await_clear, await_problem
 from kafka_wire import Connection
-from clients import Kafka, short
 from t import *
 from web import Web
 
@@ -40,7 +40,8 @@ def untiered_topics_are_named(broker: Broker) -> None:
     make_topic("scratch", 1, "remote.storage.enable=false")
     for name in "payroll/1", "saved/0", "scratch/0":
         append(name, lines(0, 10))
-    back_up(1, "payroll: does not use tiered storage", "scratch: has opted out", "incomplete")
+    back_up(1, "payroll: does not use tiered storage", "scratch: has opted out",
+            r"incomplete.*\n\Z")
     checked = run(TOPICFS, "verify", f"file://{STORE}").decode()
     assert re.search("payroll: its records are not in the store.*scratch: .* opted out.* 10 "
                      "records", checked, re.S), checked
@@ -96,6 +97,24 @@ def missing_objects_are_noticed() -> None:
     os.rename(STORE + ".away", STORE)
 
 
+def a_missing_url_is_reported() -> None:
+    """As after a replaced disk, if the operator forgets broker.conf."""
+    with Broker():
+        await_problem("store-unavailable", text="lacks the setting remote.storage.url")
+
+
+def restore_names_topics_that_stopped_uploading() -> None:
+    with Broker(*URL_OPTION):
+        control("create table remote.storage.enable=true")
+        append("table/0", lines(0, 1))
+        back_up(0)
+        configure("table", "remote.storage.enable=false")
+        back_up(0, "table: has opted out")
+    said = run(TOPICFS, "restore", "--from", f"file://{STORE}", "--data", "restored",
+               cwd=CASE_DIR)
+    assert b"table: may lack its newer records" in said, said
+
+
 def the_file_sets_the_default() -> None:
     static = ("--set", "remote.storage.enable=true")
     with Broker(*static):
@@ -117,7 +136,9 @@ with Broker(*URL_OPTION, *LAZY) as running:
     topics_inherit_the_default()
     only_evicted_records_prevent_compaction(running)
     missing_objects_are_noticed()
+a_missing_url_is_reported()
 shutil.rmtree(DATA)
 shutil.rmtree(STORE)
 os.mkdir(STORE)
 the_file_sets_the_default()
+restore_names_topics_that_stopped_uploading()
