@@ -17,6 +17,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Each open file takes a connection to the broker. Further lanes open their file for each read. */
 #define OPEN_LANES_MAX 64U
@@ -32,6 +33,9 @@ struct range_lane {
 };
 
 struct follow_range {
+	/* Lanes are opened after the request's key has been freed. */
+	char *dir;
+	bool is_key;
 	struct offsets ends;
 	struct offsets oldest; /* while the starts are unknown, the log start offsets */
 	/* The last N records, whose first offsets are the starts. */
@@ -56,6 +60,7 @@ void follow_range_free(struct follow_range *r)
 	offsets_fini(&r->ends);
 	offsets_fini(&r->oldest);
 	offsets_fini(&r->scanned);
+	free(r->dir);
 	free(r->lanes);
 	free(r->heap);
 	free(r);
@@ -64,7 +69,7 @@ void follow_range_free(struct follow_range *r)
 /* The part of a file name that selects the partition. */
 static void print_source(const struct stream *s, uint32_t partition, char ret[16])
 {
-	if (s->q->key)
+	if (s->range->is_key)
 		snprintf(ret, 16, "all");
 	else
 		snprintf(ret, 16, "%u", partition);
@@ -94,8 +99,7 @@ static bool open_lane(struct stream *s, struct range_lane *l, struct refusal *pr
 	snprintf(name, sizeof(name), "%s@%lld%s,topic_instance=%016llx", source,
 		 (long long)l->head.offset, end, (unsigned long long)s->id.instance);
 	feed_close(&l->feed);
-	if (!feed_open(&l->feed, &s->q->http->mount, request_dir(s->q), name, s->is_decoded,
-		       problem))
+	if (!feed_open(&l->feed, &s->q->http->mount, s->range->dir, name, s->is_decoded, problem))
 		return false;
 	l->feed.read_bytes = read_bytes;
 	s->range->open_cnt++;
@@ -443,8 +447,11 @@ bool follow_range_start(struct request *q, const struct follow_query *query, str
 	int64_t ignored;
 
 	s->range = calloc(1, sizeof(*s->range));
-	if (!s->range)
+	if (s->range)
+		s->range->dir = strdup(request_dir(q));
+	if (!s->range || !s->range->dir)
 		return refuse(&q->refusal, ENOMEM, "not enough memory for an event stream");
+	s->range->is_key = q->key;
 	s->advance = advance;
 	s->range->is_timed = follow_parse_time(query->to, &ignored);
 	/* A partition that an ID does not list has nothing to read. */

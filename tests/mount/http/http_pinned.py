@@ -19,10 +19,10 @@ def grow(cnt):
         "timestamp": 1770000000000 + rng.randrange(50)}) + "\n" for _ in range(cnt)).encode())
 
 
-def events(query, after=None):
+def events(query, after=None, source="t"):
     """Returns the event's type, ID and data for each event with data."""
     client = http.client.HTTPConnection("127.0.0.1", web.port)
-    client.request("GET", f"{API}topics/t/messages?{query}", headers={
+    client.request("GET", f"{API}topics/{source}/messages?{query}", headers={
         "Accept": "text/event-stream", **({"Last-Event-ID": after} if after else {})})
     response = client.getresponse()
     text = response.read().decode()
@@ -51,7 +51,25 @@ def check(start, end):
     return first, pinned, places(found)
 
 
+def check_key(start, offsets):
+    """The range of a key has no record of the other keys in its partition."""
+    query, source = f"from={start}&to=latest", "keyed/keys/a%2Fb"
+    (_, first, pinned), *found = events(query + "&pin=true", source=source)
+    assert_eq([(0, offset) for offset in offsets], places(found))
+    query += "&end_id=" + pinned["end_id"]
+    assert_eq(places(found), places(events(query, first, source)))
+    assert_eq(places(found[1:]), places(events(query, found[0][1], source)))
+
+
 with Broker(), Web() as web:
+    make_topic("keyed", 1, "key.index=true")
+    assert_eq(201, web.post("topics/keyed/messages", [
+        {"key": key, "value": "x"} for key in ["a/b", "other"] * 3]).status)
+    check_key("earliest", [0, 2, 4])
+    check_key("-2", [2, 4])
+    check_key("-100", [0, 2, 4])
+    check_key("1", [2, 4])
+
     make_topic("t", PARTITION_CNT, "retention.ms=-1")
     grow(400)
     assert not check("earliest", "latest")[1]["has_older"]
