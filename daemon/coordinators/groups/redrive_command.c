@@ -467,7 +467,7 @@ static int check_options(struct coordinator *c, const struct be_topic *t,
 	    metadata_version(host_metadata(c->host)) < SINCE_REDRIVE_OPTIONS)
 		return why_fail(why, -EOPNOTSUPP, "group= and to= require a finalized upgrade");
 	if (!strcmp(o->to, t->name))
-		return why_fail(why, -EINVAL, "to= must name another topic than the dead letters'");
+		return why_fail(why, -EINVAL, "dead letters cannot be redriven to their own topic");
 	if (*o->to && !host_topic_find(c->host, o->to))
 		return why_fail(why, -ENOENT, "topic \"%s\" does not exist", o->to);
 	return 0;

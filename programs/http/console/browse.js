@@ -189,7 +189,8 @@ function viewOf(topic, live, summarize, scan) {
     stop(text = "Stopped.") {
       reading.abort();
       idle();
-      view.setStatus(`${text} ${status.textContent.replace(/; live$| …$/, "")}`);
+      const reached = status.textContent.replace(/; live$|(^Reading)? …$/, "");
+      view.setStatus(`${text} ${reached}`.trim());
       if (view.resume) view.offerMore("Continue", view.resume);
     },
     async run(how, isLive = false) {

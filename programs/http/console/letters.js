@@ -71,7 +71,7 @@ export function letters(page, group) {
 
   async function command(method, body, hasChoices = false) {
     const choose = (reason) =>
-      askForChoices(reason, (choices) => ask(method, { ...body, ...choices }));
+      askForChoices(reason, body, (choices) => ask(method, { ...body, ...choices }));
     if (isAsking) return;
     isAsking = true;
     draw();

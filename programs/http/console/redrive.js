@@ -3,7 +3,7 @@
 
 import { topicPath } from "./api.js";
 import { checkbox, field, openDialog } from "./dialog.js";
-import { el } from "./dom.js";
+import { el, user } from "./dom.js";
 import { count, plural, time } from "./format.js";
 
 export function redrivePath(topic) {
@@ -26,12 +26,15 @@ export function needsChoice(error) {
   return ["EUSERS", "EEXIST"].includes(error.errno);
 }
 
-/* Asks for the choices of a redrive, and calls start(choices). reason is the broker's objection. */
-export function askForChoices(reason, start) {
+/* Asks for the choices of a redrive, and calls start(choices). reason is the broker's objection.
+ * The redrive covers either a group's records or the record at an offset. */
+export function askForChoices(reason, { group, partition, offset }, start) {
   const to = el("input", { placeholder: "the original topic", autocomplete: "off" });
   const allGroups = el("input", { type: "checkbox" }), outdated = el("input", { type: "checkbox" });
   return openDialog("Choices of the redrive", [
     reason && el("p.bad", {}, `Nothing was sent: ${reason}.`),
+    el("p", {}, group === undefined ? `This redrives the record ${partition}:${offset}.`
+      : ["This redrives all pending records of the group ", user(group), "."]),
     field("Send to", to, "Name another topic, so that other groups do not get the records again."),
     checkbox("Send even if other groups consume the topic (all-groups)", allGroups),
     checkbox("Send even if that replaces a newer value of the key (outdated)", outdated),

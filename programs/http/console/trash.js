@@ -1,6 +1,6 @@
 // The deleted topics and groups, and the dialogs that restore and purge them.
 
-import { get, send } from "./api.js";
+import { get, orHidden, send } from "./api.js";
 import { field, openDialog, rowButton } from "./dialog.js";
 import { el, say, table, user } from "./dom.js";
 import { bytes, plural, time } from "./format.js";
@@ -62,7 +62,7 @@ function section(page, title, kind, items) {
       rowButton("Purge", item.entry, () => purge(page, [item]))));
   return el("section", {}, el("h2", {}, title), table(`Deleted ${kind}`, ["Name", "Entry",
     ...kind === "topics" ? [{ text: "Size", isNumber: true }] : [], "Deleted", "Expires", "Actions"],
-  items.filter((item) => item.kind === kind).map(row), `The trash has no ${kind}.`));
+  items.filter((item) => item.kind === kind).map(row), orHidden(`The trash has no ${kind}.`)));
 }
 
 export async function trash(page) {

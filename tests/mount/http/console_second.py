@@ -73,6 +73,11 @@ def check_shared_letters():
     visit("#/groups/bills/letters")
     page.see("That was for the group mail")
     page.click("Redrive with choices")
+    page.see("This redrives all pending records of the group bills")
+    page.fill("Send to", "shared")
+    page.click("Start redrive")
+    page.see("cannot be redriven to their own topic")
+    page.fill("Send to", "")
     page.fill("Send even if other groups consume the topic (all-groups)", "on")
     page.click("Start redrive")
     page.see("0 pending records")
@@ -225,9 +230,17 @@ def check_logins():
     visit("#/access/audit")
     page.see("You do not have permission")
 
+    assert_eq(204, web.ask("DELETE", "topics/shop").status)
+    assert_eq(["shop"], [entry["name"] for entry in web.get("trash").json["topics"]])
+    visit("#/trash")
+    page.see("The trash has no topics. Your login may lack the permission")
+
     # A restricted login reads its own records, and no others.
     visit("#/topics/own?find=mine")
     page.see("1 record found")
+    page.js("""for (const name of ["Show", "Stop"])
+        [...document.querySelectorAll("button")].find((e) => e.textContent === name).click()""")
+    assert_eq("Stopped.", page.js("return document.querySelector('.status p').textContent"))
     visit("#/topics/jobs?find=1")
     page.see("You do not have permission")
 
