@@ -344,17 +344,22 @@ void journal_on_disk(struct store *s)
 	ring_step(s);
 }
 
+bool ring_is_urgent(const struct store *s)
+{
+	const struct journal *j = &s->journal;
+
+	return s->is_background_awaited || j->next_block - j->start > j->block_cnt / 4 * 3;
+}
+
 /* Whether the background may start to sync this partition. If the space is needed soon, thousands
  * of small partitions must not take turns. */
 static bool may_sync(const struct store *s, const struct part *part)
 {
-	const struct journal *j = &s->journal;
-	const bool is_urgent =
-		s->is_background_awaited || j->next_block - j->start > j->block_cnt / 4 * 3;
+	const bool is_small = part->dirty_bytes <= STORE_SYNC_SMALL_BYTES;
 
-	return s->syncs < (is_urgent && part->dirty_bytes <= STORE_SYNC_SMALL_BYTES
-				   ? STORE_SYNCS_SMALL
-				   : STORE_SYNCS_BACKGROUND);
+	if (ring_is_urgent(s))
+		return s->syncs < (is_small ? STORE_SYNCS_SMALL : STORE_SYNCS_BACKGROUND);
+	return s->syncs < (is_small ? STORE_SYNCS_BACKGROUND : 1);
 }
 
 /* Keeps room: from half of it on, what the oldest entries are about is synced in place, then the

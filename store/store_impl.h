@@ -665,6 +665,8 @@ void journal_kick(struct store *s);
 void journal_on_disk(struct store *s);
 void ring_make_step(struct store *s);
 void ring_step(struct store *s);
+/* Whether the space that the background frees is needed soon. */
+bool ring_is_urgent(const struct store *s);
 /* Starts the next step that moves journal.usable past this block. */
 void ring_release(struct store *s, uint64_t block);
 /* In place of a write, overwrites up to cnt unused blocks from this slot. Returns their number. */

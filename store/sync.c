@@ -148,6 +148,7 @@ static bool sync_walk(struct store *s, struct part *part)
 		part->req.dir2 = ".";
 	}
 	part->req.is_awaited = part->fsync == F_PLACE;
+	part->req.is_paced = !part->req.is_awaited && s->background && !ring_is_urgent(s);
 	/* This writes the spooled bytes, which can need new blocks on a copy-on-write disk. */
 	err = store_submit(s, &part->req, part);
 	if (err == -EAGAIN || disk_is_full(err))

@@ -542,7 +542,7 @@ static int io_write_out(int fd, uint64_t pos, uint64_t len)
 
 static int64_t io_do_sync_segment(struct io_disk *io, const struct disk_req *req)
 {
-	int err = writeback_start(req->fd, req->pos);
+	int err = writeback_start(req->fd, req->pos, req->is_paced);
 
 	if (!err)
 		err = io_fdatasync(req->fd2);

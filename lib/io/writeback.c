@@ -12,6 +12,7 @@
 /* A multiple of the largest folio. Up to STEPS_IN_FLIGHT steps are in the queue. */
 #define STEP (2ULL << 20)
 #define STEPS_IN_FLIGHT 2U
+#define PACED_STEP (256ULL << 10)
 
 /* Some file systems do not support the call, which is harmless. */
 static int range(int fd, uint64_t pos, uint64_t len, unsigned flags)
@@ -21,19 +22,19 @@ static int range(int fd, uint64_t pos, uint64_t len, unsigned flags)
 	return errno == ENOSYS || errno == ESPIPE || errno == EINVAL || errno == EINTR ? 0 : -errno;
 }
 
-int writeback_start(int fd, uint64_t pos)
+int writeback_start(int fd, uint64_t pos, bool is_paced)
 {
-	uint64_t first = pos / STEP, end;
+	const uint64_t step = is_paced ? PACED_STEP : STEP, depth = is_paced ? 1 : STEPS_IN_FLIGHT;
+	uint64_t first = pos / step, end;
 	struct stat st;
 	int r = 0;
 
-	end = fstat(fd, &st) ? 0 : (uint64_t)st.st_size / STEP;
-	for (uint64_t i = first; !r && i < end + STEPS_IN_FLIGHT; i++) {
-		if (i >= first + STEPS_IN_FLIGHT)
-			r = range(fd, (i - STEPS_IN_FLIGHT) * STEP, STEP,
-				  SYNC_FILE_RANGE_WAIT_AFTER);
+	end = fstat(fd, &st) ? 0 : (uint64_t)st.st_size / step;
+	for (uint64_t i = first; !r && i < end + depth; i++) {
+		if (i >= first + depth)
+			r = range(fd, (i - depth) * step, step, SYNC_FILE_RANGE_WAIT_AFTER);
 		if (!r && i < end)
-			r = range(fd, i * STEP, STEP, SYNC_FILE_RANGE_WRITE);
+			r = range(fd, i * step, step, SYNC_FILE_RANGE_WRITE);
 	}
 	return r ?: range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
 }

@@ -72,6 +72,7 @@ struct disk_req {
 	void (*call)(struct disk *d, void *buf);
 	bool is_bulk;	  /* a call that only computes, and that appends and syncs may overtake */
 	bool is_urgent;	  /* clients wait for the call, which is short unless is_bulk is set */
+	bool is_paced;	  /* a sync of a segment that must not delay the journal */
 	bool is_awaited;  /* a sync that commits records, which disk.syncs counts */
 	int64_t res;	  /* set when reaped: >= 0, or a negative errno */
 	unsigned owner;	  /* set by the submitter: the recipient */

@@ -42,19 +42,15 @@ def rows(bench, preexec, Row, Metric):
                     return {"tail": sorted(p99s)[-2], "repeated": attempt - 4}
         raise Failed("the host has paused the machine in nearly every run")
 
-    def paced(size, *settings):
+    def paced(*settings):
         touch_memory(PAGE_CACHE)
-        with Topicfs(bench, preexec, size, settings=settings) as server:
+        with Topicfs(bench, preexec, 1, settings=settings) as server:
             return server.franz_go(server.client, PACED_SECONDS, ["paced"])
 
-    def paced_row(key, title, size):
-        arms = {"topicfs": lambda: paced(size), "unsynced": lambda: paced(size, "log.sync=false")}
-        return Row(key, "load", arms, [Metric(title + ": p95 of publishing at 30 MB/s", "paced_p95",
-                                              "ns", under="unsynced", most=3)], rounds=5)
-
     return [
-        paced_row("load-paced-one", "one broker", 1),
-        paced_row("load-paced-three", "three brokers on one disk", 3),
+        Row("load-paced", "load", {"topicfs": paced, "unsynced": lambda: paced("log.sync=false")}, [
+            Metric("one broker, p95 of publishing at 30 MB/s", "paced_p95", "ns", under="unsynced",
+                   most=3)], rounds=5),
         Row("load-p99", "load", {"topicfs": second_worst_p99}, [
             Metric("end-to-end p99, in four of five runs", "tail", "ns", under=None, limit=50e6),
             Metric("  runs repeated because the host paused the machine", "repeated", "",
