@@ -281,8 +281,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The disk of {{ $labels.instance }} syncs far more slowly than the others
-          description: The health file has the sync times.
+          summary: A broker syncs or responds far more slowly than the others
+          description: The health file of {{ $labels.instance }} names the broker and the cause.
 
       - alert: TopicfsUserThrottled
         expr: topicfs_health_problems{name="user-throttled"} > 0

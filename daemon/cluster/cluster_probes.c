@@ -148,7 +148,7 @@ static void set_probation(struct cluster *c, struct peer *p, bool is_on)
 		return;
 	p->probe.is_on_probation = is_on;
 	c->probes.probation_cnt += is_on ? 1 : -1U;
-	c->probes.probations += is_on;
+	p->probe.probations += is_on;
 	if (is_on)
 		LOG_AT(LOG_WARN, p->address, 0,
 		       "broker %u responds %lld ms later than the others, and is on probation",
@@ -172,6 +172,20 @@ static uint64_t usual_round(const struct cluster *c)
 			rounds[cnt++] = p->probe.round;
 	qsort(rounds, cnt, sizeof(*rounds), order_u64);
 	return cnt ? rounds[cnt / 2] : 0;
+}
+
+/* The partitions can do without only one broker, so that must be the one that is late or about to
+ * stop now. */
+static void recall_recovered(struct cluster *c, uint64_t usual)
+{
+	bool is_needed = c->stop != STOP_NONE;
+
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
+		is_needed |= p->probe.round &&
+			     (p->stop_intent != WIRE_STAYS || p->probe.late_ms == c->mono_ms);
+	for (struct peer *p = c->peers; is_needed && p < c->peers + c->peer_cnt; p++)
+		if (p->probe.round >= usual && usual + 1 >= c->probes.round)
+			set_probation(c, p, false);
 }
 
 /* The lag is counted in rounds that other brokers have answered, so a pause or a bad link of this
@@ -201,6 +215,7 @@ static bool judge(struct cluster *c)
 			set_probation(c, p, false);
 		}
 	}
+	recall_recovered(c, usual);
 	return is_awaited;
 }
 
@@ -313,7 +328,9 @@ void probes_health(const struct cluster *c, struct health *h)
 void probes_metrics(const struct cluster *c, struct buf *out)
 {
 	metrics_family(out, "topicfs_probations", "counter", "",
-		       "Times that this broker has put another one on probation.");
-	buf_printf(out, "topicfs_probations_total %llu\n",
-		   (unsigned long long)c->probes.probations);
+		       "Times that this broker has put the other one on probation.");
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
+		if (!net_is_mount(p->node))
+			buf_printf(out, "topicfs_probations_total{broker=\"%u\"} %llu\n", p->node,
+				   (unsigned long long)p->probe.probations);
 }

@@ -29,9 +29,10 @@ struct probe_witness {
 
 struct probe_peer {
 	struct probe_witness witness;
-	uint64_t round;	 /* the last one that it has answered; 0: none on this connection */
-	int64_t late_ms; /* when it was last found to be late */
-	int64_t lag_ms;	 /* by how much, at most, during this probation */
+	uint64_t round;	     /* the last one that it has answered; 0: none on this connection */
+	int64_t late_ms;     /* when it was last found to be late */
+	int64_t lag_ms;	     /* by how much, at most, during this probation */
+	uint64_t probations; /* a counter for metrics */
 	bool is_on_probation;
 };
 
@@ -46,7 +47,6 @@ struct probes {
 	int64_t asked_ms;	      /* since when its renewal has made no progress; 0: none */
 	int64_t due_ms;
 	unsigned probation_cnt;
-	uint64_t probations; /* a counter for metrics */
 };
 
 void probes_on_met(struct cluster *c, struct peer *p);

@@ -25,7 +25,8 @@ with Cluster("--set", "broker.lag.time.max.ms=100", "--set", "leader.rebalance.d
                 assert_eq(f"{slow.number}:lagging", part["unfit"], "the reason in status")
             await_problem("broker-slow", f"brokers/{slow.number}", r"responded \d+ ms later",
                           healthy.mnt)
-            assert b"\ntopicfs_probations_total 0" not in healthy.read("metrics")
+            assert re.search(rb'topicfs_probations_total{broker="%d"} [1-9]' % slow.number,
+                             healthy.read("metrics"))
             # This request waits in the kernel, so the broker can get it before any message.
             size = Child(lambda: assert_eq(4, os.fstat(reader).st_size, "the size after the pause"))
         finally:

@@ -22,6 +22,13 @@ static const struct cluster *cluster_of(struct program *p, unsigned i)
 	return p->c->fleet.v[i].m.fs->host->cluster;
 }
 
+static uint64_t probations(struct program *p, unsigned i)
+{
+	const struct cluster *c = cluster_of(p, i);
+
+	return c->peers[0].probe.probations + c->peers[1].probe.probations;
+}
+
 static bool is_member(struct program *p, unsigned partition)
 {
 	return script_copy(p->c, TOPIC, partition, slow) == IN_SYNC;
@@ -97,7 +104,7 @@ static void a_paused_broker_delays_nothing(struct program *p)
 	store(p, followed);
 	MUST(p, is_paused(p));
 	UNTIL(p, is_member(p, followed) && script_leader(p->c, TOPIC, led) == slow);
-	MUST(p, !cluster_of(p, slow)->probes.probations);
+	MUST(p, !probations(p, slow));
 }
 
 static void an_isolated_broker_shows_no_old_end(struct program *p)
@@ -132,7 +139,7 @@ static void expect_no_drop(struct program *p, const char *config)
 	MUST(p, is_member(p, followed));
 	fleet_hold(&p->c->fleet.v[slow], 0, PAUSE_US);
 	store(p, followed);
-	MUST(p, !is_paused(p) && cluster_of(p, healthy)->probes.probations);
+	MUST(p, !is_paused(p) && probations(p, healthy));
 }
 
 static void min_insync_replicas_remain(struct program *p)
@@ -170,6 +177,30 @@ static void a_needed_broker_returns_at_once(struct program *p)
 	UNTIL(p, !metadata_find_broker(script_metadata(p->c), other + 1)->is_live);
 	store(p, followed);
 	MUST(p, is_member(p, followed) && cluster_of(p, healthy)->probes.probation_cnt);
+}
+
+static void a_recovered_broker_replaces_a_paused_one(struct program *p)
+{
+	const unsigned first = slow;
+
+	pause_and_store(p);
+	UNTIL(p, !is_paused(p));
+	program_sleep(p, SETTLE_US);
+	slow = healthy;
+	healthy = other;
+	pause_and_store(p);
+	MUST(p, script_copy(p->c, TOPIC, followed, first) == IN_SYNC);
+}
+
+static void a_planned_stop_ends_a_probation(struct program *p)
+{
+	pause_and_store(p);
+	UNTIL(p, !is_paused(p));
+	p->b = &p->c->fleet.v[other];
+	p->life = p->b->lives;
+	MUST(p, !program_tell(p, NODE_CLUSTER, "control", "prepare-stop\n"));
+	program_sleep(p, SETTLE_US);
+	MUST(p, is_member(p, followed));
 }
 
 static void reader(struct program *p)
@@ -210,7 +241,7 @@ static void expect_no_probation(struct program *p)
 	for (unsigned i = 0; i < ARRAY_CNT(loaders); i++)
 		UNTIL(p, loaders[i]->is_done);
 	for (unsigned i = 0; i < 3; i++)
-		MUST(p, !cluster_of(p, i)->probes.probations);
+		MUST(p, !probations(p, i));
 }
 
 static void full_load_is_no_reason(struct program *p)
@@ -238,6 +269,8 @@ static const struct script all[] = {
 	RULE(min_insync_replicas_remain, 3),
 	RULE(a_majority_remains, 3),
 	RULE(a_needed_broker_returns_at_once, 3),
+	RULE(a_recovered_broker_replaces_a_paused_one, 3),
+	RULE(a_planned_stop_ends_a_probation, 3),
 	RULE(a_pause_does_not_fail_remote_reads, 3),
 	RULE(full_load_is_no_reason, 3),
 	RULE(slow_links_everywhere_are_no_reason, 3),
