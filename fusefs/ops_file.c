@@ -219,7 +219,8 @@ void op_open(struct fs_req *req, const struct where *node)
 	}
 	/* The plain file is asked for its end when it is read. */
 	if (fs_awaits_text(req, w.kind) ||
-	    (h->can_read && !h->view.is_plain && fs_makes_sure(req, &w))) {
+	    (h->can_read && (!h->view.is_plain || w.kind == NODE_OFFSET) &&
+	     fs_makes_sure(req, &w))) {
 		handle_free(fs, h);
 		return;
 	}

@@ -99,12 +99,11 @@ static int64_t renew_lease(struct cluster *c)
 	const bool is_wanted = parts_want_lease(parts, confirmed_ms);
 	bool has_failed;
 
-	if (!is_wanted)
-		all->asked_ms = 0;
-	else if (!all->asked_ms || confirmed_ms > all->confirmed_ms)
-		all->asked_ms = c->mono_ms;
+	if (!is_wanted || confirmed_ms > all->confirmed_ms)
+		all->asked_cnt = 0;
 	all->confirmed_ms = confirmed_ms;
-	has_failed = is_wanted && c->mono_ms - all->asked_ms >= c->o->config.session_timeout_ms;
+	/* A pause does not count, and a broker that is cut off notices that first. */
+	has_failed = all->asked_cnt * ROUND_MS >= 2 * c->o->config.session_timeout_ms;
 	parts_on_lease(parts, has_failed || parts->has_no_quorum || parts->is_rejoining
 				      ? LEASE_UNUSED
 				      : confirmed_ms);
@@ -267,6 +266,7 @@ static void send_probes(struct cluster *c, bool is_round)
 		all->round_ms = c->mono_ms;
 	}
 	all->sent_ms = c->mono_ms;
+	all->asked_cnt++;
 	witness_put(&all->witness, last_index(c), c->mono_ms);
 	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
 		if ((is_round && is_probed(c, p)) ||

@@ -44,7 +44,7 @@ struct probes {
 	int64_t active_ms;	      /* when it last did */
 	int64_t peak_rtt_ms, peak_ms; /* the longest recent round trip, and when it ended */
 	int64_t confirmed_ms;	      /* the start of the read lease */
-	int64_t asked_ms;	      /* since when its renewal has made no progress; 0: none */
+	int64_t asked_cnt;	      /* the probes since its renewal last made progress */
 	int64_t due_ms;
 	unsigned probation_cnt;
 };

@@ -430,6 +430,16 @@ static void put_metadata(const struct group_offset *o, struct buf *out)
 	}
 }
 
+/* Without a quorum, another coordinator may have taken over unnoticed. */
+static int check_tenure(const struct tenure *t, struct be_why *why)
+{
+	const int r = parts_have_quorum(t->host->parts) || !t->topic
+			      ? 0
+			      : part_check_end(t->topic->parts[t->first]);
+
+	return r && why ? why_fail(why, r, "there is no quorum, so the offset may be outdated") : r;
+}
+
 int be_group_offset_text(struct host *host, struct be_group *bg, struct be_topic *t,
 			 uint32_t partition, struct buf *out, struct be_why *why)
 {
@@ -440,6 +450,8 @@ int be_group_offset_text(struct host *host, struct be_group *bg, struct be_topic
 
 	if (!r)
 		r = coord_wait_held(host->groups, coord_group_of(bg));
+	if (!r)
+		r = check_tenure(coord_shard(host->groups, coord_group_of(bg)), why);
 	if (r)
 		return r;
 	/* It may be lowered by that. One whose log cannot be opened is told as it was committed. */

@@ -115,6 +115,22 @@ static void an_isolated_broker_shows_no_old_end(struct program *p)
 	MUST(p, read_slow(p) == -EHOSTUNREACH);
 }
 
+static void a_deposed_coordinator_shows_no_old_offset(struct program *p)
+{
+	char text[16];
+	unsigned old;
+
+	MUST(p, !program_make(p, &p->c->fleet.v[healthy], NODE_GROUPS, "g"));
+	UNTIL(p, (old = script_coordinator(p->c)) < p->c->cnt);
+	program_sleep(p, SETTLE_US);
+	script_isolate(p->c, old, true);
+	UNTIL(p, script_coordinator(p->c) != old && script_coordinator(p->c) < p->c->cnt);
+	p->b = &p->c->fleet.v[old];
+	p->life = p->b->lives;
+	MUST(p, program_look(p, NODE_GROUPS, "g/offsets/" TOPIC "/0", 0, text, sizeof(text)) ==
+			-EHOSTUNREACH);
+}
+
 static void writer(struct program *p)
 {
 	store(p, followed);
@@ -265,6 +281,7 @@ static void a_slow_drive_is_no_reason(struct program *p)
 static const struct script all[] = {
 	RULE(a_paused_broker_delays_nothing, 3),
 	RULE(an_isolated_broker_shows_no_old_end, 3),
+	RULE(a_deposed_coordinator_shows_no_old_offset, 3),
 	RULE(commits_wait_for_the_lease, 3),
 	RULE(min_insync_replicas_remain, 3),
 	RULE(a_majority_remains, 3),
