@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # On a device with 16 KiB sectors, the journal's 4 KiB blocks cannot be written directly. The broker
 # runs without the journal, also on a data directory that was moved there after a crash.
 import shutil

@@ -21,8 +21,8 @@ bounded() {
 bounded find "$MNT" >"$CASE_DIR/found"
 assert_eq "" "$(sort "$CASE_DIR/found" | uniq -d)"
 # A thin mount lacks cluster/socket and cluster/verifiers.
-names=123
-[ "${TOPICFS_FOLLOWER-}" != thin ] || names=121
+names=124
+[ "${TOPICFS_FOLLOWER-}" != thin ] || names=122
 assert_eq "$names" "$(wc -l <"$CASE_DIR/found")" "$(cat "$CASE_DIR/found")"
 assert_eq 26 "$(bounded find "$MNT" -type d | wc -l)"
 bounded find "$MNT" -type f -exec cat {} + >/dev/null
