@@ -3,7 +3,7 @@ FOLDERS += replication/core
 PURE += replication/core
 replication/core_SRC := flights.c replica.c
 replication/core_CHECKS := cluster_relay cluster known model_replica test_replica \
-	flush_rules streaming survivor_rules
+	flush_rules streaming survivor_rules probation_rules
 
 # A partition, wherever its replicas are: append, read, fetch and repair.
 FOLDERS += replication
