@@ -19,7 +19,7 @@
 struct cluster;
 struct peer;
 
-/* What a voter has said about the metadata log. */
+/* The reports of one voter about the end of its metadata log. */
 struct probe_witness {
 	/* At some time after pending_ms, its log ended at pending_index. 0: nothing is pending. */
 	uint64_t pending_index;
