@@ -51,7 +51,7 @@ struct source {
 	char mismatch[REPORT_TEXT_LEN]; /* an advertised name that `last` lacks, for `health` */
 };
 
-/* A host that clients are told to connect to, and the slot of the certificate that they get. */
+/* An advertised host, and the slot of the certificate that its clients get. */
 struct served_name {
 	char host[ADDRESS_NAME_MAX + 1];
 	unsigned slot;

@@ -197,7 +197,7 @@ export async function sendChecked(check, method, path, body) {
   }
 }
 
-/* The error of a check. what is the subject of a sentence. */
+/* Returns the error of a check. Its message starts with `what`. */
 export function changedError(what) {
   return new Error(`${what} has changed meanwhile, so nothing was saved. Close this dialog, and `
     + "look at it again.");
