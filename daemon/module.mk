@@ -31,7 +31,7 @@ FOLDERS += daemon/access
 daemon/access_SRC := access_file.c accounts.c acl_file.c audit_writer.c mount_commands.c \
 	quota_file.c user_draft.c user_file.c user_text.c
 daemon/access_USES := raft/metadata daemon/core daemon/coordinators/transactions \
-	lib/net/digest.h replication/part_cursor.h
+	lib/net/digest.h replication/read/part_cursor.h
 daemon/access_CHECKS := audit users_file
 
 # Tiered storage: uploads, eviction, retention and the deletion of objects.
@@ -169,7 +169,7 @@ daemon/process_SRC := covered.c gateway_process.c listener.c loop.c mirror_proce
 	notifier.c notify.c paths.c polling.c round.c sent_files.c supervisor.c io_threads.c \
 	output_job.c signals.c thin_mount.c wake_set.c
 daemon/process_USES := lib/quota lib/protocol lib/io programs/bucket/client lib/net fusefs daemon \
-	programs/client replication/part_cursor.h programs/mirror/core programs/bridge \
+	programs/client replication/read/part_cursor.h programs/mirror/core programs/bridge \
 	programs/cli programs/offline raft/metalog/quorum.h
 daemon/process_CHECKS := service_stop relay_replays cluster_slow_disk data_made mixed \
 	service_stopped

@@ -12,9 +12,9 @@
 #include "fusefs/lock.h"
 #include "fusefs/read/range_index.h"
 #include "fusefs/slots.h"
+#include "replication/append/partition.h"
+#include "replication/append/record_check.h"
 #include "replication/part_latency.h"
-#include "replication/partition.h"
-#include "replication/record_check.h"
 
 #include <errno.h>
 #include <sys/uio.h>

@@ -1,6 +1,7 @@
 # What every folder of the file layer may include.
-fusefs_BELOW := lib/record replication/part.h replication/partition.h replication/record_check.h \
-	replication/part_latency.h daemon/core/backend daemon/core/callers
+fusefs_BELOW := lib/record replication/part.h replication/append/partition.h \
+	replication/append/record_check.h replication/part_latency.h daemon/core/backend \
+	daemon/core/callers
 
 # Requests, names, open files and parked requests.
 FOLDERS += fusefs
@@ -35,7 +36,7 @@ FOLDERS += fusefs/write
 fusefs/write_SRC := access_file.c append_only.c batch.c close_sync.c conditional.c control_file.c \
 	config_listing.c json_line.c lost_writes.c held_line.c last_line.c line_syntax.c produce.c \
 	session_close.c producer_file.c rdwr.c refused.c schema_file.c schema_text.c
-fusefs/write_USES := $(fusefs_BELOW) replication/part_key_home.h replication/part_keys.h \
+fusefs/write_USES := $(fusefs_BELOW) replication/keys/part_key_home.h replication/keys/part_keys.h \
 	lib/protocol fusefs
 fusefs/write_CHECKS := produce_programs control_pieces produce_tail produce_repeated turns \
 	acl_rules cluster_acked_offset compact_table produce_answers produce_json_refused \
@@ -58,7 +59,7 @@ fusefs/read_CHECKS := retention_hole \
 FOLDERS += fusefs/keys
 fusefs/keys_SRC := key_dir.c key_feed.c key_list.c key_merge.c key_names.c key_prefix.c \
 	key_syntax.c key_value.c key_writer.c
-fusefs/keys_USES := $(fusefs_BELOW) replication/part_keys.h replication/part_claim.h \
+fusefs/keys_USES := $(fusefs_BELOW) replication/keys/part_keys.h replication/append/part_claim.h \
 	lib/protocol/key_position.h fusefs
 fusefs/keys_CHECKS := key_*
 

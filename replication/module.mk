@@ -8,15 +8,19 @@ replication/core_CHECKS := cluster_relay cluster known model_replica test_replic
 # A partition, wherever its replicas are: append, read, fetch and repair.
 FOLDERS += replication
 PURE += replication
-replication_SRC := part.c part_append.c part_append_send.c part_append_serve.c part_cursor.c \
-	part_dedup.c part_fetch_serve.c part_inspect.c part_placement.c part_queue.c \
-	part_changes.c part_flush.c part_promise.c part_import.c part_prefetch.c part_receipts.c \
-	part_read.c part_read_barrier.c part_remote_batch.c part_remote_read.c part_remote_serve.c \
-	part_repair.c part_replica.c part_replica_wait.c part_schedule.c part_source.c part_tie.c \
-	part_tier.c part_key_log.c part_key_pages.c part_key_watch.c part_keys.c \
-	part_role.c partition.c record_check.c part_await.c part_payload.c part_rebuild.c \
-	part_tier_log.c part_trim.c part_watermarks.c part_expiry.c key_times.c part_erase.c \
-	part_claim.c part_latency.c part_lease.c
+replication_SRC := part.c part_latency.c part_trim.c append/part_append.c \
+	append/part_append_send.c append/part_append_serve.c append/part_await.c \
+	append/part_claim.c append/part_dedup.c append/part_flush.c append/part_import.c \
+	append/part_payload.c append/part_receipts.c append/part_tie.c append/partition.c \
+	append/record_check.c keys/key_times.c keys/part_erase.c keys/part_expiry.c \
+	keys/part_key_log.c keys/part_key_pages.c keys/part_key_watch.c keys/part_keys.c \
+	read/part_cursor.c read/part_lease.c read/part_prefetch.c read/part_promise.c \
+	read/part_read.c read/part_read_barrier.c read/part_source.c remote/part_remote_batch.c \
+	remote/part_remote_read.c remote/part_remote_serve.c replica/part_changes.c \
+	replica/part_fetch_serve.c replica/part_inspect.c replica/part_placement.c \
+	replica/part_queue.c replica/part_rebuild.c replica/part_repair.c replica/part_replica.c \
+	replica/part_replica_wait.c replica/part_role.c replica/part_schedule.c \
+	replica/part_watermarks.c tier/part_tier.c tier/part_tier_log.c
 replication_USES := lib/record store store/tier replication/core
 replication_TESTS := test_part_cursor.c test_part_opening.c test_part_send.c \
 	test_flights.c test_part_keys.c test_part_tier.c test_replica.c

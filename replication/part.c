@@ -1,15 +1,15 @@
 /* Opens and closes partitions, and keeps the requests that wait for data; see part.h. */
-#include "replication/part_claim.h"
-#include "replication/part_erase.h"
-#include "replication/part_expiry.h"
-#include "replication/part_receipts.h"
-#include "replication/part_replica.h"
-#include "replication/part_tier.h"
-#include "replication/part_tier_log.h"
+#include "replication/append/part_claim.h"
+#include "replication/append/part_receipts.h"
+#include "replication/keys/part_erase.h"
+#include "replication/keys/part_expiry.h"
+#include "replication/replica/part_replica.h"
+#include "replication/tier/part_tier.h"
+#include "replication/tier/part_tier_log.h"
 
 #include "lib/base/log.h"
-#include "store/copy.h"
-#include "store/log/key_index.h"
+#include "store/log/keys/key_index.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -7,11 +7,11 @@
  * If any other replica exists, the leader also records the deletion in the metadata. Each later
  * leader applies it from there.
  */
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include "lib/base/assert.h"
 #include "lib/base/log.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 #include <stdio.h>

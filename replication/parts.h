@@ -9,7 +9,7 @@
 #include "lib/base/time/timer.h"
 #include "replication/part.h"
 #include "replication/part_latency.h"
-#include "replication/part_lease.h"
+#include "replication/read/part_lease.h"
 #include "store/store.h"
 
 #define PART_OWNER 2U /* disk_req.owner of reads that bring bytes into the page cache */

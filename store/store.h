@@ -321,7 +321,7 @@ void store_limit_spool(struct store *s, uint64_t bytes);
 /* The memory that is mapped for spooled appends now. */
 size_t store_spool_bytes(const struct store *s);
 
-/* The limits and counters of the key indexes (store/log/key_index.h). */
+/* The limits and counters of the key indexes (store/log/keys/key_index.h). */
 struct key_pool *store_key_pool(struct store *s);
 /* If the last tick has spent much time on them, their work pauses until mono_ms. */
 void store_rest_indexing(struct store *s, int64_t mono_ms);

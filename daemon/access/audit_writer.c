@@ -2,7 +2,7 @@
 
 #include "lib/base/metrics.h"
 #include "lib/base/name.h"
-#include "replication/part_cursor.h"
+#include "replication/read/part_cursor.h"
 
 #include <errno.h>
 #include <inttypes.h>

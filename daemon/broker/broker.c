@@ -16,15 +16,15 @@
 #include "daemon/report/gateway_reports.h"
 #include "daemon/tiering/tiering.h"
 #include "fusefs/restart/relay.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include "lib/base/clock.h"
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
-#include "replication/part_expiry.h"
-#include "replication/part_keys.h"
-#include "store/copy.h"
-#include "store/log/key_index.h"
+#include "replication/keys/part_expiry.h"
+#include "replication/keys/part_keys.h"
+#include "store/log/keys/key_index.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -3,9 +3,9 @@
  */
 #include "daemon/broker/broker_problems.h"
 #include "raft/metadata/access/users.h"
-#include "replication/part_cursor.h"
-#include "replication/part_fitness.h"
-#include "replication/part_replica.h"
+#include "replication/read/part_cursor.h"
+#include "replication/replica/part_fitness.h"
+#include "replication/replica/part_replica.h"
 #include "store/log/segment.h"
 
 #include <errno.h>

@@ -12,7 +12,7 @@
 #include "daemon/registry/schemas.h"
 #include "daemon/tiering/tiering.h"
 #include "lib/record/json_text.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include "lib/base/name.h"
 

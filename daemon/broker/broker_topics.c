@@ -12,7 +12,7 @@
 
 #include "lib/base/clock.h"
 #include "lib/base/fund.h"
-#include "replication/part_keys.h"
+#include "replication/keys/part_keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -11,7 +11,7 @@
 #include "lib/base/log.h"
 #include "lib/base/word_parse.h"
 #include "lib/record/key_path.h"
-#include "replication/part_keys.h"
+#include "replication/keys/part_keys.h"
 
 #include <errno.h>
 #include <stdio.h>

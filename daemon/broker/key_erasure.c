@@ -17,8 +17,8 @@
 #include "daemon/tiering/tiering.h"
 #include "lib/base/fund.h"
 #include "lib/base/log.h"
-#include "replication/part_erase.h"
-#include "store/erase.h"
+#include "replication/keys/part_erase.h"
+#include "store/jobs/erase.h"
 
 #include <errno.h>
 #include <stdlib.h>

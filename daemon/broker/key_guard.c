@@ -1,7 +1,7 @@
 /*
  * Turns key.index off for a topic that has a key outside its home partition.
  *
- * Writers check each key (replication/part_key_home.h). However, release 0.4.0 could turn the
+ * Writers check each key (replication/keys/part_key_home.h). However, release 0.4.0 could turn the
  * setting on while a record was in flight or staged. The partition cannot reject that record,
  * because it may be part of a committed transaction. Reads of its key would miss it, so they must
  * fail instead.

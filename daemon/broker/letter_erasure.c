@@ -15,8 +15,8 @@
 #include "daemon/broker/broker.h"
 #include "lib/base/log.h"
 #include "lib/record/letter.h"
-#include "replication/part_cursor.h"
-#include "replication/part_erase.h"
+#include "replication/keys/part_erase.h"
+#include "replication/read/part_cursor.h"
 
 #include <errno.h>
 #include <stdlib.h>

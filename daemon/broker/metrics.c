@@ -18,8 +18,8 @@
 #include "fusefs/watch/watch.h"
 #include "lib/base/log.h"
 #include "lib/base/metrics.h"
-#include "replication/part_cursor.h"
-#include "store/log/key_index.h"
+#include "replication/read/part_cursor.h"
+#include "store/log/keys/key_index.h"
 
 #include <stdio.h>
 #include <stdlib.h>

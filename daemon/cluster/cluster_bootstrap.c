@@ -6,7 +6,7 @@
 
 #include "lib/base/log.h"
 #include "lib/net/net.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 

@@ -4,7 +4,7 @@
  * the effects on partitions (raft/metadata/metadata_replica.c).
  */
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include "lib/base/log.h"
 #include "lib/base/name.h"

@@ -1,5 +1,5 @@
 /*
- * Tracks which replicas are unfit to lead (replication/part_fitness.h), on all brokers.
+ * Tracks which replicas are unfit to lead (replication/replica/part_fitness.h), on all brokers.
  *
  * A broker that has unfit replicas sends their list to all peers, and repeats it. The controller
  * moves the leadership to a fit in-sync replica, and does not return it while the list names the
@@ -8,7 +8,7 @@
  */
 #include "daemon/cluster/cluster_fitness.h"
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include "lib/base/log.h"
 #include "lib/base/metrics.h"

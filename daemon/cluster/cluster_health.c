@@ -6,7 +6,7 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/cluster/cluster_stop.h"
 #include "lib/base/cert_list.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include <stdio.h>
 

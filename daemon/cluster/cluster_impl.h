@@ -12,8 +12,8 @@
 #include "daemon/cluster/wire.h"
 #include "lib/net/net.h"
 #include "raft/metadata/balance.h"
-#include "replication/part_fitness.h"
 #include "replication/parts.h"
+#include "replication/replica/part_fitness.h"
 
 /* The limit on one broker's peers: other brokers plus connected client-only mounts. */
 #define CLUSTER_MAX (BROKERS_MAX + 512U)

@@ -11,7 +11,7 @@
  * protocol between brokers tolerates. It never duplicates one: a sender counts the rejections of an
  * append to learn that none of its attempts is still in flight (part_append_send.c).
  *
- * A heartbeat also has the sender's wall clock, which protects expiry (store/retention.c), its
+ * A heartbeat also has the sender's wall clock, which protects expiry (store/jobs/retention.c), its
  * metadata index, which shows a broker without a quorum that it has missed changes, and its sync
  * time (cluster_delays.c).
  */

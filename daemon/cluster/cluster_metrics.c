@@ -5,7 +5,7 @@
 #include "daemon/cluster/cluster_delays.h"
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/config/version.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include "lib/base/metrics.h"
 

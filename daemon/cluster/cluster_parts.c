@@ -4,12 +4,12 @@
  */
 #include "daemon/cluster/cluster_delays.h"
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/part_erase.h"
-#include "replication/part_replica.h"
+#include "replication/keys/part_erase.h"
+#include "replication/replica/part_replica.h"
 
 #include "lib/base/log.h"
-#include "store/copy.h"
-#include "store/sequences.h"
+#include "store/replica/copy.h"
+#include "store/replica/sequences.h"
 
 #include <errno.h>
 

@@ -5,7 +5,7 @@
  * partitions that it leads. A request has no number, because a late response is just as useful.
  */
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/part_inspect.h"
+#include "replication/replica/part_inspect.h"
 
 #include "lib/base/hash.h"
 

@@ -5,8 +5,8 @@
  *   the ISR and do not wait for it, and the controller moves its leaderships. Each broker judges
  *   for itself, and no record depends on that judgment.
  * - Such a broker may not know that it was dropped. Before it reports the end of a log, it
- *   therefore needs a *read lease* (replication/part_lease.h), which the responses of a majority of
- *   the voters give.
+ *   therefore needs a *read lease* (replication/read/part_lease.h), which the responses of a
+ * majority of the voters give.
  *
  * An idle broker sends no probes.
  */

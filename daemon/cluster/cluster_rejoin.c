@@ -8,7 +8,7 @@
  * compaction and the removal of unknown partitions are suspended, because the metadata may be old.
  */
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include "lib/base/log.h"
 

@@ -1,6 +1,6 @@
 /*
- * Limits the bandwidth of partition moves. replication/part_fetch_serve.c decides which responses
- * are subject to the limit.
+ * Limits the bandwidth of partition moves. replication/replica/part_fetch_serve.c decides which
+ * responses are subject to the limit.
  *
  * The leaders enforce both rates, because only a leader knows whether writers are waiting for a
  * follower. The leaders that send to one broker divide its rate among them, in proportion to their

@@ -17,7 +17,7 @@
 #include "raft/metadata/metadata_cmd.h"
 #include "replication/core/replica.h"
 #include "replication/core/senders.h"
-#include "replication/part_remote_serve.h"
+#include "replication/remote/part_remote_serve.h"
 
 enum wire_kind {
 	WIRE_STATE = 1, /* to a newly connected peer: the bootstrap state and the release */

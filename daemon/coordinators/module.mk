@@ -23,8 +23,9 @@ daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator
 	redrive_audience.c redrive_command.c redrive_job.c redrive_state.c redrive_step.c \
 	redrive_target.c
 daemon/coordinators/groups_USES := daemon/coordinators/commit lib/record daemon/coordinators/core \
-	raft/metadata replication/part.h replication/part_cursor.h replication/part_import.h \
-	replication/record_check.h daemon/core lib/protocol
+	raft/metadata replication/part.h replication/read/part_cursor.h \
+	replication/append/part_import.h replication/append/record_check.h daemon/core \
+	lib/protocol
 daemon/coordinators/groups_CHECKS := commit_rules sweep_groups damage_groups resumed_members \
 	group_users kafka_commit_order members acl_copies cluster group_access group_grown \
 	group_join group_letters group_letters_refused group_reset group_seek_many group_streams \

@@ -17,7 +17,7 @@
 #define TOPICFS_DAEMON_HOST_TENURE_H
 
 #include "daemon/core/host.h"
-#include "replication/part_cursor.h"
+#include "replication/read/part_cursor.h"
 
 struct tenure;
 

@@ -1,7 +1,7 @@
 /* Puts ranges of a log's files into a Fetch response, instead of copies of their batches. */
 #include "daemon/kafka/fetch.h"
 
-#include "replication/part_cursor.h"
+#include "replication/read/part_cursor.h"
 
 /* A shorter range is cheaper to copy. */
 #define RANGE_MIN (8U * KIB)

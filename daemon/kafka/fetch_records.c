@@ -5,8 +5,8 @@
 #include "daemon/kafka/intake.h"
 #include "lib/base/assert.h"
 #include "lib/record/compressed.h"
-#include "replication/part_cursor.h"
-#include "replication/part_erase.h"
+#include "replication/keys/part_erase.h"
+#include "replication/read/part_cursor.h"
 
 #include <errno.h>
 

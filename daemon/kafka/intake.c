@@ -2,8 +2,8 @@
 
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/front.h"
-#include "replication/part_key_home.h"
-#include "replication/record_check.h"
+#include "replication/append/record_check.h"
+#include "replication/keys/part_key_home.h"
 
 #include <endian.h>
 #include <errno.h>

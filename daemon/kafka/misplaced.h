@@ -1,7 +1,7 @@
 /*
  * Remembers the producers whose records were rejected for being in the wrong partition of an
- * indexed topic (replication/part_key_home.h), for `health`. librdkafka does not pass the broker's
- * message on, so the producer's operator sees no reason.
+ * indexed topic (replication/keys/part_key_home.h), for `health`. librdkafka does not pass the
+ * broker's message on, so the producer's operator sees no reason.
  */
 #ifndef TOPICFS_DAEMON_KAFKA_MISPLACED_H
 #define TOPICFS_DAEMON_KAFKA_MISPLACED_H

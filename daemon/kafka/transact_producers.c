@@ -7,7 +7,7 @@
 #include "daemon/coordinators/transactions/transactions_describe.h"
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
-#include "replication/part_inspect.h"
+#include "replication/replica/part_inspect.h"
 
 #include "lib/base/array.h"
 

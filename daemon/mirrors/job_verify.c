@@ -9,7 +9,7 @@
 #include "daemon/mirrors/run.h"
 
 #include "lib/record/compressed.h"
-#include "replication/part_cursor.h"
+#include "replication/read/part_cursor.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* The life of a pull. pull.h has its phases. */
 #include "daemon/mirrors/pull.h"
 
-#include "replication/part_import.h"
+#include "replication/append/part_import.h"
 
 #include <errno.h>
 #include <stdio.h>

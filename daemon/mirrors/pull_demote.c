@@ -3,7 +3,7 @@
  */
 #include "daemon/mirrors/pull.h"
 
-#include "replication/part_import.h"
+#include "replication/append/part_import.h"
 
 #include <errno.h>
 

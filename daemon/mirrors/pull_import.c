@@ -2,8 +2,8 @@
 #include "daemon/mirrors/pull.h"
 
 #include "lib/record/compressed.h"
-#include "replication/part_import.h"
-#include "replication/part_key_home.h"
+#include "replication/append/part_import.h"
+#include "replication/keys/part_key_home.h"
 
 #include <errno.h>
 #include <stdio.h>

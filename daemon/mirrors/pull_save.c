@@ -4,8 +4,8 @@
  */
 #include "daemon/mirrors/pull.h"
 
-#include "replication/part_cursor.h"
-#include "replication/part_import.h"
+#include "replication/append/part_import.h"
+#include "replication/read/part_cursor.h"
 
 #include <errno.h>
 #include <stdlib.h>

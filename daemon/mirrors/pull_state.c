@@ -2,8 +2,8 @@
 #include "daemon/mirrors/pull.h"
 
 #include "daemon/tiering/tiering.h"
-#include "replication/part_import.h"
-#include "replication/part_replica.h"
+#include "replication/append/part_import.h"
+#include "replication/replica/part_replica.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "daemon/tiering/tiering_backup.h"
 
 #include "lib/base/fund.h"
-#include "replication/part_tier_log.h"
+#include "replication/tier/part_tier_log.h"
 #include "store/tier/cache.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Adds batches to a range and to its sequence table. Runs in a helper thread. */
 #include "daemon/tiering/tiering_upload.h"
 
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 static int apply_batches(struct upload *u)
 {

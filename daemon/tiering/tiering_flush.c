@@ -7,7 +7,7 @@
 #include "daemon/tiering/tiering_impl.h"
 
 #include "daemon/coordinators/producers/producers.h"
-#include "replication/part_tier_log.h"
+#include "replication/tier/part_tier_log.h"
 #include "store/tier/signs.h"
 
 #define POLL_MS 5

@@ -3,9 +3,9 @@
 
 #include "daemon/coordinators/producers/producers.h"
 #include "lib/base/assert.h"
-#include "replication/part_tier_log.h"
-#include "store/copy.h"
-#include "store/sequences.h"
+#include "replication/tier/part_tier_log.h"
+#include "store/replica/copy.h"
+#include "store/replica/sequences.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 #include "daemon/coordinators/producers/producers.h"
 #include "lib/base/hash.h"
 #include "lib/base/name.h"
-#include "replication/part_cursor.h"
+#include "replication/read/part_cursor.h"
 #include "store/tier/snapshot.h"
 
 #include <search.h>

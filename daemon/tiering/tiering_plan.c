@@ -5,7 +5,7 @@
 #include "daemon/tiering/tiering_impl.h"
 
 #include "lib/base/clock.h"
-#include "replication/part_tier_log.h"
+#include "replication/tier/part_tier_log.h"
 #include "store/log/segment.h"
 
 /* How soon a leader that cannot commit records is looked at again. */

@@ -16,7 +16,7 @@
  */
 #include "daemon/tiering/tiering_repair.h"
 
-#include "replication/part_tier_log.h"
+#include "replication/tier/part_tier_log.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #include "daemon/tiering/tiering_repair.h"
 
 #include "lib/base/hash.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 static int decode_known(const struct tier_job *j, const struct tier_block *b, struct buf *export)
 {

@@ -15,10 +15,10 @@
 #include "daemon/tiering/tiering_upload.h"
 
 #include "lib/base/assert.h"
-#include "replication/part_cursor.h"
-#include "replication/part_tier_log.h"
-#include "store/copy.h"
-#include "store/sequences_log.h"
+#include "replication/read/part_cursor.h"
+#include "replication/tier/part_tier_log.h"
+#include "store/replica/copy.h"
+#include "store/replica/sequences_log.h"
 
 #include <stdio.h>
 

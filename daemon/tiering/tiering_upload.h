@@ -3,7 +3,7 @@
 #define TOPICFS_DAEMON_TIERING_UPLOAD_H
 
 #include "daemon/tiering/tiering_impl.h"
-#include "store/sequences.h"
+#include "store/replica/sequences.h"
 
 struct upload {
 	struct job_reader in; /* first */

@@ -11,8 +11,8 @@
 #include "daemon/coordinators/producers/producer.h"
 #include "daemon/coordinators/producers/producers.h"
 #include "lib/base/name.h"
-#include "replication/part_cursor.h"
-#include "store/erase.h"
+#include "replication/read/part_cursor.h"
+#include "store/jobs/erase.h"
 
 #define URGENT_MS 1000
 #define DEFERRED_MS (20 * 60 * 1000)

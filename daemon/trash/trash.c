@@ -6,7 +6,7 @@
 #include "lib/base/time/backoff.h"
 #include "lib/net/net.h"
 #include "raft/metadata/access/frozen.h"
-#include "store/erase.h"
+#include "store/jobs/erase.h"
 #include "store/replica/dropped.h"
 
 #include <errno.h>

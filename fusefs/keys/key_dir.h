@@ -9,7 +9,7 @@
 #define TOPICFS_FUSEFS_KEY_DIR_H
 
 #include "lib/base/hash.h"
-#include "replication/part_keys.h"
+#include "replication/keys/part_keys.h"
 
 /* The limit of each of the two lists of unused directories. */
 #define KEY_DIR_IDLE_MAX 4096U

@@ -7,8 +7,8 @@
  * the value if it is known to be the last one, so that close() can wait for the record and report
  * a failure. Otherwise RELEASE stores it, and later reads wait for that request.
  *
- * After O_EXCL, the file holds the key's claim (replication/part_claim.h) until its first record is
- * committed. That record is conditional, because the claim can be lost.
+ * After O_EXCL, the file holds the key's claim (replication/append/part_claim.h) until its first
+ * record is committed. That record is conditional, because the claim can be lost.
  *
  * The relay has a copy of the contents and of struct writer_state. A write names its position, so
  * replaying one is harmless.
@@ -25,7 +25,7 @@
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
 #include "lib/base/utf8.h"
-#include "replication/part_claim.h"
+#include "replication/append/part_claim.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 
 #include "daemon/core/callers/caller.h"
 #include "fusefs/read/text.h"
-#include "replication/part_keys.h"
+#include "replication/keys/part_keys.h"
 
 /* Whether a read of this name returns what was written to it before. */
 static bool shows_contents(const struct where *w)

@@ -18,7 +18,7 @@
 #include "lib/record/json.h"
 #include "lib/record/json_time.h"
 #include "lib/record/record_wire.h"
-#include "replication/part_key_home.h"
+#include "replication/keys/part_key_home.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /*
  * The last step of an fsync in a cluster. It fails with EIO if a partition has lost records that
- * this mount had acknowledged (replication/part_receipts.h). As with a writeback error on Linux,
- * each file that was open when the loss was found reports it once.
+ * this mount had acknowledged (replication/append/part_receipts.h). As with a writeback error on
+ * Linux, each file that was open when the loss was found reports it once.
  */
 #ifndef TOPICFS_FUSEFS_LOST_WRITES_H
 #define TOPICFS_FUSEFS_LOST_WRITES_H

@@ -25,7 +25,8 @@ struct key_position {
 	/* If not 0, the file is a *page*. It has up to this many of the latest values, and neither
 	 * offsets nor changes. */
 	uint32_t page_cnt;
-	struct word after; /* borrowed; the name (store/log/plog_keys.h) of the last listed key */
+	struct word
+		after; /* borrowed; the name (store/log/keys/plog_keys.h) of the last listed key */
 	/* Borrowed; for each partition, the offset at which the changes continue. If it is empty,
 	 * they start at the current ends. */
 	struct word offsets;

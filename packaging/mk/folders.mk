@@ -1,6 +1,6 @@
 # Functions over the table of source folders. A module.mk adds each folder F to FOLDERS, and sets:
 #
-#   F_SRC     its sources, which become the archive $(B)/F.a
+#   F_SRC     its sources, which become the archive $(B)/F.a; they may be in subfolders of F
 #   F_USES    what it may include besides itself and lib/base: a folder's whole tree, or a header
 #   F_LIBS    the libraries that it links
 #   F_TESTS   its unit tests, in tests/unit/F
@@ -13,8 +13,12 @@ bin = $(patsubst %.c,$(B)/%,$(1))
 sources = $(addprefix $(1)/,$($(1)_SRC))
 subfolders = $(filter $(1) $(addsuffix /%,$(1)),$(FOLDERS))
 
+# The folder in FOLDERS that a file or a subfolder belongs to.
+parent = $(patsubst %/,%,$(dir $(1)))
+owner = $(or $(filter $(1),$(FOLDERS)),$(if $(findstring /,$(1)),$(call owner,$(parent))))
+
 uses = $(foreach u,$(sort $(foreach f,$(1),$($(f)_USES))), \
-	$(if $(filter %.h,$(u)),$(patsubst %/,%,$(dir $(u))),$(call subfolders,$(u))))
+	$(if $(filter %.h,$(u)),$(call owner,$(u)),$(call subfolders,$(u))))
 closure = $(if $(filter-out $(1),$(uses)),$(call closure,$(sort $(1) $(uses))),$(1))
 # Every folder that a program needs if it uses these folders.
 needs = $(call closure,$(sort $(call subfolders,lib/base $(1))))

@@ -26,7 +26,7 @@
 
 #include "lib/base/name.h"
 #include "lib/base/rfc3339.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 #include "store/texts.h"
 
 #include <errno.h>

@@ -10,7 +10,7 @@
 #include "daemon/config/commands.h"
 #include "lib/base/clock.h"
 #include "store/log/copy_mark.h"
-#include "store/log/key_file.h"
+#include "store/log/keys/key_file.h"
 #include "store/log/marker.h"
 #include "store/log/segment.h"
 #include "store/log/start_mark.h"

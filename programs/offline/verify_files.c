@@ -3,8 +3,8 @@
  */
 #include "programs/offline/verify.h"
 #include "raft/metalog/metalog.h"
-#include "store/checkpoint.h"
-#include "store/journal.h"
+#include "store/journal/checkpoint.h"
+#include "store/journal/journal.h"
 #include "store/texts.h"
 
 #include <errno.h>

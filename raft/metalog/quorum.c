@@ -3,7 +3,7 @@
 #include "lib/base/fund.h"
 #include "lib/base/log.h"
 #include "raft/metadata/versions/table.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 #include <stdio.h>

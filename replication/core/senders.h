@@ -9,7 +9,7 @@
  * appends carry the *term* of that ownership. A leader that knows a later term rejects them, which
  * fences delayed appends from a previous owner.
  *
- * The leader checks sequence numbers against the table in store/sequences.h.
+ * The leader checks sequence numbers against the table in store/replica/sequences.h.
  */
 #ifndef TOPICFS_REPLICATION_SENDERS_H
 #define TOPICFS_REPLICATION_SENDERS_H

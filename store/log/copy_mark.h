@@ -3,7 +3,7 @@
  * source removed older values because of later records, on which this log therefore depends.
  *
  * The *copy mark* is the empty file copy-EPOCH-END, and struct copy_mark in plog.h has its meaning.
- * A log whose mark is all zeros has no such file. replication/part_rebuild.c uses the mark.
+ * A log whose mark is all zeros has no such file. replication/replica/part_rebuild.c uses the mark.
  */
 #ifndef TOPICFS_STORE_LOG_COPY_MARK_H
 #define TOPICFS_STORE_LOG_COPY_MARK_H

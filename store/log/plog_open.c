@@ -12,7 +12,7 @@
  */
 #include "lib/base/array.h"
 #include "store/log/copy_mark.h"
-#include "store/log/key_file.h"
+#include "store/log/keys/key_file.h"
 #include "store/log/marker.h"
 #include "store/log/plog_impl.h"
 #include "store/log/start_mark.h"

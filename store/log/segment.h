@@ -19,7 +19,7 @@
 #define TOPICFS_STORE_SEGMENT_H
 
 #include "store/log/index.h"
-#include "store/log/key_index.h"
+#include "store/log/keys/key_index.h"
 #include "store/log/plog.h"
 
 /* Directory, slash, 20 digits, suffix. */

@@ -1,7 +1,7 @@
 #include "store/replica/dropped.h"
 
 #include "lib/base/log.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 #include "store/store_impl.h"
 
 #include <errno.h>

@@ -3,7 +3,7 @@
 
 #include "lib/base/array.h"
 #include "lib/base/hash.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #include "store/tier/range.h"
 
 #include "lib/base/hash.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 /* Bounds the memory for a frame whose stated size no manifest confirms. */
 #define SALVAGE_MAX (256 * MIB)
 
-/* Positions in the header of an export (store/copy.h). */
+/* Positions in the header of an export (store/replica/copy.h). */
 enum { AT_HEAD_HASH = 4, AT_FROM = 8, AT_NEXT = 16, AT_NEXT_POS = 24, AT_CLEANED = 32 };
 
 /* Positions in a batch's metadata (lib/record/format.h). */

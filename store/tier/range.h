@@ -5,9 +5,9 @@
  *   | block | block | ... | skippable frame: the producers' sequence table |
  *   block:  | skippable frame: compressed batch metadata | zstd frame: values |
  *
- * A block decodes to an export (store/copy.h). The manifest has the index of the blocks and their
- * checksums. A checksum covers the decoded bytes, which include the offsets, and its seed depends
- * on the topic id and the partition. docs/internals/bucket-format.md specifies the bytes.
+ * A block decodes to an export (store/replica/copy.h). The manifest has the index of the blocks and
+ * their checksums. A checksum covers the decoded bytes, which include the offsets, and its seed
+ * depends on the topic id and the partition. docs/internals/bucket-format.md specifies the bytes.
  *
  * Building and decoding take milliseconds per block. They touch only their arguments, so they can
  * run on any thread.

@@ -11,7 +11,7 @@
 #include "store/tier/reader_impl.h"
 
 #include "lib/base/array.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -40,8 +40,8 @@ MUST_CHECK int tier_read_bytes(struct tier_reader *r, uint64_t pos, size_t max_l
 			       const uint8_t **ret, size_t *ret_len, uint64_t *ret_next);
 /* The batch that contains the offset, or the next one. Borrowed until the next read. */
 MUST_CHECK int tier_read_batch(struct tier_reader *r, int64_t offset, const struct batch **ret);
-/* Appends an export (store/copy.h) that starts with that batch or a skip before it, even if it
- * starts before the offset. It ends with the block. */
+/* Appends an export (store/replica/copy.h) that starts with that batch or a skip before it, even if
+ * it starts before the offset. It ends with the block. */
 MUST_CHECK int tier_read_export(struct tier_reader *r, int64_t offset, struct buf *out,
 				int64_t *ret_next);
 

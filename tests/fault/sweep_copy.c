@@ -10,8 +10,8 @@
  * - All other rules are those of sweep_store.c.
  */
 #include "lib/base/log.h"
-#include "store/copy.h"
 #include "store/log/plog_impl.h"
+#include "store/replica/copy.h"
 #include "tests/lib/fixtures/mixed_batches.h"
 #include "tests/lib/fixtures/part.h"
 #include "tests/sim/lib/simdisk.h"

@@ -4,8 +4,8 @@
  * fails. Its log must then be a prefix of the leader's. After a kill it has all imported records,
  * and after a power loss all records whose fsync was acknowledged. Finally, it replicates the rest.
  */
-#include "store/copy.h"
 #include "store/log/segment.h"
+#include "store/replica/copy.h"
 #include "tests/lib/fixtures/copy_fixture.h"
 
 #define STEPS 150

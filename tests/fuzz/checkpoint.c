@@ -1,6 +1,6 @@
 /* Checkpoints, as they are and with hashes that fit: the valid slot of the higher number counts,
  * and what is taken is the same when it is written. */
-#include "store/checkpoint.h"
+#include "store/journal/checkpoint.h"
 #include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  * With HASHES, the hashes are recomputed after patching. A rejected import must leave the log
  * unchanged. Accepted records must be readable, survive a restart, and be exportable again.
  */
-#include "store/copy.h"
+#include "store/replica/copy.h"
 #include "lib/base/log.h"
 #include "store/log/plog_impl.h"
 #include "tests/lib/fixtures/fuzz.h"

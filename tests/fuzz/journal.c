@@ -9,7 +9,7 @@
  * hashes it gives none that was not put. With patches whose hashes are made to fit it may give
  * anything, in bounds and in time.
  */
-#include "store/journal.h"
+#include "store/journal/journal.h"
 #include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
  * The files of a key index. The input is tried as a name, a header, a span and a block, both as it
  * is and with matching checksums. Whatever decodes must be in bounds, and must encode to the same.
  */
-#include "store/log/key_file.h"
+#include "store/log/keys/key_file.h"
 #include "tests/lib/fixtures/fuzz.h"
 
 #define SEED 0x1234567890abcdefULL

@@ -1,5 +1,5 @@
 /* A valid file `key-times` is encoded to the same bytes, and any number of marks can be added. */
-#include "replication/key_times.h"
+#include "replication/keys/key_times.h"
 #include "lib/base/hash.h"
 #include "tests/lib/fixtures/fuzz.h"
 

@@ -14,9 +14,9 @@ fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c daemon/core/backend/vie
 	fusefs/write/schema_text.c lib/net/frame.c daemon/coordinators/producers/producer.c \
 	daemon/coordinators/producers/producer_start.c fusefs/groups/stream_name.c \
 	daemon/coordinators/groups/hold_message.c daemon/access/user_text.c \
-	replication/part_key_log.c replication/part_payload.c daemon/cluster/wire_compressed.c \
-	fusefs/fs_wire.c fusefs/forward/guest_scope.c daemon/core/health_list.c \
-	daemon/coordinators/transactions/transactions_sequence.c \
-	daemon/coordinators/transactions/transactions_stage_record.c replication/key_times.c
+	replication/keys/part_key_log.c replication/append/part_payload.c \
+	daemon/cluster/wire_compressed.c fusefs/fs_wire.c fusefs/forward/guest_scope.c \
+	daemon/core/health_list.c daemon/coordinators/transactions/transactions_sequence.c \
+	daemon/coordinators/transactions/transactions_stage_record.c replication/keys/key_times.c
 fuzz_USES := programs/mirror/source programs/bucket/aws programs/kafka raft/metadata lib/schema \
 	daemon/coordinators/core store

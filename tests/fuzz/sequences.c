@@ -1,6 +1,6 @@
 /* Encoded sequence tables, as they are and with a valid frame: a table that decodes encodes to the
  * same bytes, and can be queried and merged. */
-#include "store/sequences.h"
+#include "store/replica/sequences.h"
 
 #include "lib/base/hash.h"
 #include "tests/lib/fixtures/fuzz.h"

@@ -4,7 +4,7 @@
  * first range follows it.
  */
 #include "lib/base/hash.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 #include "store/tier/manifest.h"
 #include "store/tier/snapshot.h"
 #include "tests/lib/fixtures/fuzz.h"

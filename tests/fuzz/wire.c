@@ -3,7 +3,7 @@
  * a required field is missing.
  */
 #include "daemon/cluster/wire.h"
-#include "replication/part_key_log.h"
+#include "replication/keys/part_key_log.h"
 #include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>

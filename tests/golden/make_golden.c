@@ -14,7 +14,7 @@
 #include "lib/base/log.h"
 #include "lib/io/disk.h"
 #include "raft/metalog/metalog.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,15 +1,15 @@
 /*
- * Idle partitions cause no work and no messages (replication/part_schedule.c), and they still
- * recover from lost messages and failovers. Those that a broker does not host become dormant
- * (replication/part_placement.c).
+ * Idle partitions cause no work and no messages (replication/replica/part_schedule.c), and they
+ * still recover from lost messages and failovers. Those that a broker does not host become dormant
+ * (replication/replica/part_placement.c).
  *
  *   idle NAME [SEED]      prints the history of one script
  */
 #include "tests/sim/lib/simcluster.h"
 
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/part_cursor.h"
-#include "replication/part_replica.h"
+#include "replication/read/part_cursor.h"
+#include "replication/replica/part_replica.h"
 
 #include <fcntl.h>
 

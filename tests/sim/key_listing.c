@@ -13,7 +13,7 @@
  *   key_listing 1 SEED      prints the history of that seed
  */
 #include "replication/parts.h"
-#include "store/log/key_index.h"
+#include "store/log/keys/key_index.h"
 #include "tests/lib/fixtures/seeds.h"
 #include "tests/sim/faults/simfaults.h"
 

@@ -11,7 +11,7 @@
  * engine runs only in the rounds that it has requested.
  */
 #include "daemon/coordinators/commit/commit.h"
-#include "replication/part_tie.h"
+#include "replication/append/part_tie.h"
 #include "tests/lib/fixtures/seeds.h"
 
 #include <errno.h>

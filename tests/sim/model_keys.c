@@ -1,6 +1,6 @@
 /* The key index in the model. Tiny limits make short logs flush, evict, merge and wait. */
 #include "lib/base/log.h"
-#include "store/log/key_impl.h"
+#include "store/log/keys/key_impl.h"
 #include "tests/lib/fixtures/key_scan.h"
 #include "tests/sim/model_plog.h"
 

@@ -8,7 +8,7 @@
 #include "tests/sim/lib/simdamage.h"
 
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 #include "store/log/segment.h"
 
 #include <errno.h>

@@ -6,7 +6,7 @@
 #include "tests/sim/lib/simcluster.h"
 
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -12,7 +12,7 @@
 #include "daemon/coordinators/commit/commit.h"
 
 #include "lib/base/time/backoff.h"
-#include "replication/part_tie.h"
+#include "replication/append/part_tie.h"
 
 #include <errno.h>
 #include <stdlib.h>

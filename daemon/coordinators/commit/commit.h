@@ -35,7 +35,7 @@
 #ifndef TOPICFS_DAEMON_COORDINATORS_COMMIT_H
 #define TOPICFS_DAEMON_COORDINATORS_COMMIT_H
 
-#include "replication/part_cursor.h"
+#include "replication/read/part_cursor.h"
 
 /* A *budget* is the number of bytes that a call may process before the event loop continues. Each
  * read counts as at least COMMIT_READ_COST bytes. */

@@ -14,7 +14,7 @@
 #include "lib/base/time/backoff.h"
 #include "lib/protocol/group_label.h"
 #include "lib/protocol/lag.h"
-#include "replication/part_cursor.h"
+#include "replication/read/part_cursor.h"
 
 /* One group owner's share of the dead letters in flight. Each waits for two syncs, and holds up one
  * partition. */

@@ -1,7 +1,7 @@
 /* Stores the offsets that a link has copied from a group of its source. */
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
-#include "replication/part_import.h"
+#include "replication/append/part_import.h"
 
 #include <errno.h>
 #include <stdio.h>

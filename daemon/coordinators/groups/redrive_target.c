@@ -2,7 +2,7 @@
 #include "daemon/coordinators/groups/redrive_impl.h"
 
 #include "lib/base/hash.h"
-#include "replication/record_check.h"
+#include "replication/append/record_check.h"
 
 #include <errno.h>
 

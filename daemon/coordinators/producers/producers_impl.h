@@ -8,9 +8,9 @@
 #include "daemon/coordinators/producers/producers.h"
 #include "daemon/core/tenure.h"
 #include "lib/base/time/backoff.h"
-#include "replication/part_cursor.h"
-#include "replication/partition.h"
-#include "replication/record_check.h"
+#include "replication/append/partition.h"
+#include "replication/append/record_check.h"
+#include "replication/read/part_cursor.h"
 
 /* How far a producer's record may lag in time. This bounds the log scan after a crash. */
 #define PRODUCERS_WRITE_MS 5000

@@ -17,8 +17,8 @@
 
 #include "lib/base/hash.h"
 #include "lib/record/json.h"
-#include "replication/part_key_home.h"
-#include "replication/part_receipts.h"
+#include "replication/append/part_receipts.h"
+#include "replication/keys/part_key_home.h"
 
 #include <errno.h>
 #include <stdlib.h>

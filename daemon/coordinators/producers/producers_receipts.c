@@ -1,5 +1,6 @@
 /*
- * Passes the receipts (replication/part_receipts.h) of a JSON producer to its next coordinator.
+ * Passes the receipts (replication/append/part_receipts.h) of a JSON producer to its next
+ * coordinator.
  *
  * The size of a JSON producer does not show a loss in one of its partitions. Its record therefore
  * has a receipt for each partition and leader epoch with lines that were not synced yet. The record
@@ -7,7 +8,7 @@
  */
 #include "daemon/coordinators/producers/producers_impl.h"
 
-#include "replication/part_receipts.h"
+#include "replication/append/part_receipts.h"
 
 #include <errno.h>
 

@@ -1,7 +1,7 @@
 /* Tells links when the commits of a shard are finished. */
 #include "daemon/coordinators/transactions/transactions_stage.h"
 
-#include "replication/part_import.h"
+#include "replication/append/part_import.h"
 
 #include <errno.h>
 

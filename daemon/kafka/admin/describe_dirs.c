@@ -6,7 +6,7 @@
  */
 #include "daemon/kafka/gateways.h"
 #include "daemon/kafka/handlers.h"
-#include "replication/part_inspect.h"
+#include "replication/replica/part_inspect.h"
 
 #include <errno.h>
 #include <limits.h>

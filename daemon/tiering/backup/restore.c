@@ -16,7 +16,7 @@
 #include "lib/base/log.h"
 #include "lib/io/disk.h"
 #include "programs/bucket/client/client.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -11,7 +11,7 @@
 #include "daemon/coordinators/producers/producers.h"
 #include "lib/base/array.h"
 #include "lib/base/producer_id.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -48,7 +48,7 @@
 	X(REVISIONS, 13) /* A command can name the revision that it requires */ \
 	X(FORMER_REPLICAS, 13) /* A moving partition has its earlier replicas */ \
 	X(SLASHED_SUBJECTS, 13) /* "A topic's `schema` can be a subject with a slash" */ \
-	X(KEY_CLAIMS, 13) /* An append by key can have no records (replication/part_claim.h) */
+	X(KEY_CLAIMS, 13) /* An append by key can have no records (part_claim.h) */
 
 /* enum wire_kind */
 #define MESSAGE_VERSIONS(X) \

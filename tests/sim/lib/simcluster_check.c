@@ -6,7 +6,7 @@
 #include "daemon/core/backend/backend_topics.h"
 #include "raft/metalog/metalog.h"
 #include "raft/metalog/quorum.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 
 #include "daemon/cluster/cluster_impl.h"
 #include "raft/metalog/quorum.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -21,7 +21,7 @@
 #include "daemon/core/host.h"
 #include "lib/base/hash.h"
 #include "raft/metalog/metalog.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #include "tests/sim/mixed/mix.h"
 
 #include "daemon/core/backend/backend_transactions.h"
-#include "replication/part_fitness.h"
+#include "replication/replica/part_fitness.h"
 #include "store/log/segment.h"
 #include "store/store_impl.h"
 

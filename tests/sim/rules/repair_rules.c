@@ -2,7 +2,7 @@
 #include "tests/sim/rules/simrules.h"
 
 #include "daemon/core/host.h"
-#include "replication/part_fitness.h"
+#include "replication/replica/part_fitness.h"
 #include "store/log/segment.h"
 #include "store/replica/tombstones.h"
 #include "tests/sim/lib/simdamage.h"

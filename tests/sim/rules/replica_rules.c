@@ -2,7 +2,7 @@
 #include "tests/sim/rules/simrules.h"
 
 #include "daemon/core/host.h"
-#include "replication/part_replica.h"
+#include "replication/replica/part_replica.h"
 #include "store/log/segment.h"
 #include "store/store_impl.h"
 #include "tests/sim/lib/simdamage.h"

@@ -5,7 +5,7 @@
 #include "tests/sim/rules/simrules.h"
 
 #include "daemon/core/host.h"
-#include "replication/part_import.h"
+#include "replication/append/part_import.h"
 #include "store/log/plog.h"
 #include "tests/sim/kafka/simsocket.h"
 #include "tests/sim/lib/simdamage.h"

@@ -5,7 +5,7 @@
 #include "tests/sim/rules/simrules.h"
 
 #include "daemon/tiering/tiering.h"
-#include "store/sequences_log.h"
+#include "store/replica/sequences_log.h"
 #include "store/tier/manifest.h"
 #include "store/tier/snapshot.h"
 

@@ -4,7 +4,7 @@
 
 #include "daemon/coordinators/transactions/transactions_stage.h"
 #include "store/log/plog.h"
-#include "store/sequences_log.h"
+#include "store/replica/sequences_log.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 #include "tests/sim/kafka/simtransact.h"
 #include "tests/sim/rules/simrules.h"
 
-#include "store/sequences.h"
+#include "store/replica/sequences.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -18,7 +18,7 @@
 #include "tests/sim/tier/simtier.h"
 
 #include "daemon/cluster/cluster_impl.h"
-#include "store/sequences_log.h"
+#include "store/replica/sequences_log.h"
 
 #include <errno.h>
 #include <fcntl.h>

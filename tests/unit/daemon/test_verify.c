@@ -5,7 +5,7 @@
 #include "lib/base/log.h"
 #include "lib/io/disk.h"
 #include "raft/metalog/metalog.h"
-#include "store/checkpoint.h"
+#include "store/journal/checkpoint.h"
 
 #include <errno.h>
 #include <poll.h>

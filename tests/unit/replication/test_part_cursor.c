@@ -1,6 +1,6 @@
 /* Tests a cursor on a partition that another broker hosts. The test plays that broker. */
-#include "replication/part_cursor.h"
-#include "replication/part_replica.h"
+#include "replication/read/part_cursor.h"
+#include "replication/replica/part_replica.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
 #define SELF 1U

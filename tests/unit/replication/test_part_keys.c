@@ -1,8 +1,8 @@
 /* Tests reads, watches and conditional appends by key, on a leader and on a broker without a
  * replica. The test passes the remote reads between the two. */
-#include "replication/part_remote_impl.h"
-#include "store/log/key_index.h"
-#include "store/sequences.h"
+#include "replication/remote/part_remote_impl.h"
+#include "store/log/keys/key_index.h"
+#include "store/replica/sequences.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
 #define LEADER 1U

@@ -3,8 +3,8 @@
  * must not block the appends of the next owner, even if that is the same broker. Also tests
  * the retries after a gap and after a restart.
  */
-#include "replication/part_replica.h"
-#include "store/sequences.h"
+#include "replication/replica/part_replica.h"
+#include "store/replica/sequences.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
 #define SELF 1U

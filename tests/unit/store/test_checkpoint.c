@@ -1,4 +1,4 @@
-#include "store/checkpoint.h"
+#include "store/journal/checkpoint.h"
 
 #include <errno.h>
 #include <setjmp.h>

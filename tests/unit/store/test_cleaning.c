@@ -1,9 +1,9 @@
 #include "tests/lib/fixtures/store_fixture.h"
 
 #include "lib/base/hash.h"
-#include "store/copy.h"
 #include "store/log/clean.h"
 #include "store/log/segment.h"
+#include "store/replica/copy.h"
 
 #define KEYS 20U
 

@@ -1,7 +1,7 @@
 /* Tests exporting batches from one store's log and importing them into another store. */
-#include "store/copy.h"
 #include "store/log/cleaner.h"
 #include "store/log/plog_impl.h"
+#include "store/replica/copy.h"
 #include "tests/lib/fixtures/copy_fixture.h"
 
 #include <stdlib.h>

@@ -2,8 +2,8 @@
  * Tests truncating a replica, and restarting it at a higher offset. tests/fault/sweep_copy.c covers
  * crashes during these operations.
  */
-#include "store/copy.h"
 #include "store/log/plog_impl.h"
+#include "store/replica/copy.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
 static struct plog *open_both(struct fixture *f, bool kill)

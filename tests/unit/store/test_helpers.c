@@ -1,5 +1,5 @@
 /* Tests the store's work on helper threads: preallocation, saves and the checkpoint's growth. */
-#include "store/checkpoint.h"
+#include "store/journal/checkpoint.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
 #define FIRST_DATA "orders-0/00000000000000000000.data"

@@ -1,4 +1,4 @@
-#include "store/journal.h"
+#include "store/journal/journal.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -1,8 +1,8 @@
 /* The key index in a whole store. tests/sim/model_keys.c covers crashes and failing calls. */
 #include "tests/lib/fixtures/store_fixture.h"
 
-#include "store/copy.h"
-#include "store/log/key_impl.h"
+#include "store/log/keys/key_impl.h"
+#include "store/replica/copy.h"
 #include "tests/lib/fixtures/key_scan.h"
 #include "tests/lib/fixtures/mixed_batches.h"
 

@@ -1,6 +1,6 @@
 /* The store's work for many partitions. The tests count disk calls instead of measuring time. */
-#include "store/copy.h"
 #include "store/log/segment.h"
+#include "store/replica/copy.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
 #define CNT 200U

@@ -2,9 +2,9 @@
 #include "tests/lib/fixtures/store_fixture.h"
 
 #include "lib/base/hash.h"
-#include "store/checkpoint.h"
-#include "store/copy.h"
+#include "store/journal/checkpoint.h"
 #include "store/log/segment.h"
+#include "store/replica/copy.h"
 
 #define RECORD_CNT 60
 #define SHARED_KEY 1

@@ -1,8 +1,8 @@
 #include "tests/lib/fixtures/store_fixture.h"
 
-#include "store/copy.h"
 #include "store/log/pack.h"
 #include "store/log/segment.h"
+#include "store/replica/copy.h"
 
 #include <zstd.h>
 

@@ -1,9 +1,9 @@
 /* Logs whose .data files are shorter than their part of the partition file. */
 #include "tests/unit/store/clean_fixture.h"
 
-#include "store/copy.h"
 #include "store/log/plog_impl.h"
 #include "store/log/stored_run.h"
+#include "store/replica/copy.h"
 
 #define LEN 1000000U
 

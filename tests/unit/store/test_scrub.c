@@ -1,9 +1,9 @@
 #include "tests/lib/fixtures/store_fixture.h"
 
 #include "lib/base/hash.h"
-#include "store/copy.h"
+#include "store/jobs/repair_schedule.h"
 #include "store/log/segment.h"
-#include "store/repair_schedule.h"
+#include "store/replica/copy.h"
 
 #define INTERVAL_MS 10000
 

@@ -1,5 +1,5 @@
 /* The sequence table: retries, gaps, epochs, expiry, and its encoding. */
-#include "store/sequences.h"
+#include "store/replica/sequences.h"
 
 #include <errno.h>
 #include <setjmp.h>

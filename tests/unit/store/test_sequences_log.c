@@ -1,6 +1,6 @@
 /* Producer sequences survive retention, compaction, truncation and power loss. */
-#include "store/copy.h"
-#include "store/sequences_log.h"
+#include "store/replica/copy.h"
+#include "store/replica/sequences_log.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
 #define SNAPSHOT "orders-0/" SEQUENCES_FILE

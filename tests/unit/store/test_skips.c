@@ -4,8 +4,8 @@
  */
 #include "tests/lib/fixtures/store_fixture.h"
 
-#include "store/copy.h"
 #include "store/log/plog_impl.h"
+#include "store/replica/copy.h"
 
 #define RECORDS_MAX 2048U
 #define VALUE_LEN 9U /* with its line feed */

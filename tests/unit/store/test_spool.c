@@ -1,9 +1,9 @@
 /* Tests spooled appends. sweep_store.c and sweep_copy.c in tests/fault cover crashes at each call.
  */
-#include "store/copy.h"
 #include "store/disk/spool.h"
-#include "store/erase.h"
+#include "store/jobs/erase.h"
 #include "store/log/segment.h"
+#include "store/replica/copy.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
 #define LINE_LEN 50U

@@ -1,8 +1,8 @@
 /*
  * What ends: partitions that are deleted, stops, lives that left something behind, lost files.
  */
-#include "store/checkpoint.h"
-#include "store/erase.h"
+#include "store/jobs/erase.h"
+#include "store/journal/checkpoint.h"
 #include "store/log/segment.h"
 #include "tests/lib/fixtures/store_fixture.h"
 

@@ -2,7 +2,7 @@
  * What the store tells of logs that are not open: whenever it tells their ends, opening them finds
  * the same; and what was synced, or a clean stop has seen, is told.
  */
-#include "store/copy.h"
+#include "store/replica/copy.h"
 #include "store/store_impl.h"
 #include "tests/lib/fixtures/store_fixture.h"
 

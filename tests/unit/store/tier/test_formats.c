@@ -1,6 +1,6 @@
 /* Keys, ranges and manifests. test_part_tier.c reads them through a partition. */
 #include "lib/base/hash.h"
-#include "store/copy.h"
+#include "store/replica/copy.h"
 #include "store/tier/manifest.h"
 #include "tests/lib/fixtures/copy_fixture.h"
 #include "tests/unit/store/tier/golden.h"

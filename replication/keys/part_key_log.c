@@ -1,0 +1,421 @@
+/*
+ * Lookups by key in the local log; see part_key_log.h. docs/internals/wire-format.md has the layout
+ * of the responses.
+ */
+#include "replication/keys/part_key_log.h"
+
+#include "lib/base/log.h"
+#include "replication/keys/part_erase.h"
+#include "replication/replica/part_replica.h"
+#include "store/replica/copy.h"
+#include "store/replica/tombstones.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+/* The records in one response. The requester searches it from the start for each of them. */
+#define RECORDS_MAX 256U
+/* The bytes after which a page of a listing ends. The requester keeps one for each partition. */
+#define PAGE_BYTES_MAX (128U * KIB)
+/* The work for one response, as plog_work() counts it: a few milliseconds. */
+#define WORK_MAX 100000U
+
+int key_log_check(const struct be_partition *p)
+{
+	const struct be_topic *t = p->topic;
+
+	return t->has_key_index && !t->has_stray_key && !t->all->is_read_only ? 0 : -EOPNOTSUPP;
+}
+
+const char *key_log_explain(const struct be_partition *p)
+{
+	if (p->topic->all->is_read_only)
+		return "a mount of an object store has no key index: read the partition, or "
+		       "restore the topic";
+	if (p->topic->has_stray_key)
+		return "a key is in the wrong partition, so key.index is being turned off";
+	if (!p->topic->has_key_index)
+		return "the topic has no key index: set key.index=true";
+	return "the key index does not cover the records that are only in the object store";
+}
+
+/* ---- Lookups ---- */
+
+static int next_visible(struct be_partition *p, struct record_key key, int64_t offset, int64_t stop,
+			const struct batch **ret)
+{
+	for (;;) {
+		int r = plog_key_next(p->log, key, offset, stop, ret);
+		const struct erased_key *erased = r ? NULL : part_find_erasure(p, *ret, 0);
+		int64_t epoch_end;
+		int32_t epoch;
+
+		if (!erased)
+			return r;
+		offset = (*ret)->head.base_offset + 1;
+		r = plog_epoch_end(p->log, erased->epoch, &epoch, &epoch_end);
+		if (r)
+			return r;
+		offset = MAX(offset, MIN(erased->end, epoch_end));
+	}
+}
+
+int key_log_next(struct be_partition *p, const struct part_view *v, struct record_key key,
+		 int64_t offset, const struct batch **ret)
+{
+	int r;
+
+	if (offset < v->start)
+		return -ESTALE;
+	if (offset >= v->end)
+		return -ENODATA;
+	if (offset < p->log->start_offset)
+		return -EOPNOTSUPP;
+	r = part_check_erasures(p) ?: next_visible(p, key, offset, v->end, ret);
+	POST(r || ((*ret)->head.base_offset >= offset && (*ret)->head.base_offset < v->end));
+	return r;
+}
+
+int key_log_last(struct be_partition *p, const struct part_view *v, struct record_key key,
+		 int64_t before, const struct batch **ret)
+{
+	int r;
+
+	before = MIN(before, v->end);
+	if (before <= v->start)
+		return -ENODATA;
+	r = part_check_erasures(p) ?: plog_key_last(p->log, key, v->start, before, ret);
+	/* All earlier records of the key are hidden too. */
+	if (!r && part_find_erasure(p, *ret, 0))
+		return -ENODATA;
+	POST(r || ((*ret)->head.base_offset >= v->start && (*ret)->head.base_offset < before));
+	return r == -ENODATA && v->start < p->log->start_offset ? -EOPNOTSUPP : r;
+}
+
+int key_log_back(struct be_partition *p, const struct part_view *v, struct record_key key,
+		 int64_t offset, int64_t n, int64_t ret[2])
+{
+	if (n > PART_KEY_BACK_MAX)
+		return -EINVAL;
+	ret[0] = MAX(MIN(offset, v->end), v->start);
+	for (ret[1] = 0; ret[1] < n; ret[1]++) {
+		const struct batch *b;
+		const int r = key_log_last(p, v, key, ret[0], &b);
+
+		if (r)
+			return r == -ENODATA ? 0 : r;
+		ret[0] = b->head.base_offset;
+	}
+	return 0;
+}
+
+int key_log_list(struct be_partition *p, const struct part_view *v, const struct key_listing *l,
+		 struct key_item *ret)
+{
+	const bool filters = part_hidden_end(p) > v->start;
+	struct key_listing at = *l;
+	int r;
+
+	if (v->start < p->log->start_offset)
+		return -EOPNOTSUPP;
+	at.wants_records |= filters;
+	r = part_check_erasures(p) ?: plog_key_list(p->log, &at, v->start, v->end, ret);
+	if (r || !filters || !ret->has_value)
+		return r;
+	ret->has_value = !part_find_erasure(p, ret->batch, 0);
+	if (!ret->has_value || !l->wants_records)
+		ret->batch = NULL;
+	return 0;
+}
+
+/* A follower of a prefix keeps a table, in which the key of a missed tombstone would stay. */
+static int check_tombstones(struct be_partition *p, int64_t offset)
+{
+	int64_t end;
+
+	return tombstones_removed_end(p->log, offset, &end) ?: end > offset ? -ESTALE : 0;
+}
+
+int key_log_scan(struct be_partition *p, const struct part_view *v, struct record_key prefix,
+		 int64_t offset, const struct batch **ret, int64_t *ret_end)
+{
+	int r;
+
+	*ret_end = offset;
+	if (offset < v->start)
+		return -ESTALE;
+	if (offset >= v->end)
+		return -ENODATA;
+	if (offset < p->log->start_offset)
+		return -EOPNOTSUPP;
+	r = part_check_erasures(p) ?: check_tombstones(p, offset);
+	r = r ?: plog_key_scan(p->log, prefix, ret_end, v->end, ret);
+	if (r || !part_find_erasure(p, *ret, 0))
+		return r;
+	++*ret_end;
+	return -EINPROGRESS;
+}
+
+/* ---- Responses ---- */
+
+static void put_record(struct buf *out, const struct batch *b)
+{
+	buf_put_le64(out, (uint64_t)b->head.base_offset);
+	buf_put_le32(out, (uint32_t)b->head.leader_epoch);
+	buf_put_le32(out, (uint32_t)b->head.source_epoch);
+	buf_put_le16(out, b->head.attr);
+	part_put_records(out, b->recs, 1);
+}
+
+static bool has_valid_headers(const struct record *rec)
+{
+	const uint8_t *name, *value;
+	uint32_t name_len, value_len;
+	struct cursor c;
+
+	cur_init(&c, rec->headers, rec->headers_len);
+	while (cur_left(&c))
+		if (record_header_next(&c, &name, &name_len, &value, &value_len))
+			return false;
+	return true;
+}
+
+static bool get_record(struct cursor *c, struct key_record *ret)
+{
+	struct batch_head h = { .producer_id = -1, .base_sequence = -1, .producer_epoch = -1 };
+	const int64_t offset = (int64_t)cur_get_le64(c);
+
+	h.leader_epoch = (int32_t)cur_get_le32(c);
+	h.source_epoch = (int32_t)cur_get_le32(c);
+	h.attr = cur_get_le16(c) & (BATCH_LOG_APPEND_TIME | BATCH_MIRRORED);
+	if (!part_get_record(c, &ret->rec) || offset == INT64_MAX)
+		return false;
+	h.cnt = 1;
+	h.base_offset = ret->rec.offset = offset;
+	h.base_ts_ms = h.max_ts_ms = ret->rec.timestamp_ms;
+	h.plain_len = (ret->rec.value_len == RECORD_NULL ? 0 : ret->rec.value_len) + 1;
+	ret->value_pos[0] = 0;
+	ret->value_pos[1] = h.plain_len;
+	ret->batch = (struct batch){ .head = h, .recs = &ret->rec, .value_pos = ret->value_pos };
+	return true;
+}
+
+int key_record_find(const struct buf *response, int64_t offset, struct key_record *ret)
+{
+	struct cursor c;
+
+	cur_init(&c, response->data, response->len);
+	do {
+		if (!cur_left(&c))
+			return -ENODATA;
+		if (!get_record(&c, ret))
+			return -EBADMSG;
+	} while (ret->rec.offset < offset);
+	return has_valid_headers(&ret->rec) ? 0 : -EBADMSG;
+}
+
+enum item_kind { ITEM_NO_VALUE, ITEM_OFFSET, ITEM_RECORD };
+
+static void put_item(struct buf *out, const struct key_item *item)
+{
+	buf_put_word16(out, (struct word){ item->name.data, item->name.len });
+	buf_put_u8(out, !item->has_value ? ITEM_NO_VALUE : item->batch ? ITEM_RECORD : ITEM_OFFSET);
+	if (item->has_value && item->batch)
+		put_record(out, item->batch);
+	else if (item->has_value)
+		buf_put_le64(out, (uint64_t)item->offset);
+}
+
+int key_item_decode(struct cursor *c, struct key_record *room, struct key_item *ret)
+{
+	uint8_t kind;
+
+	*ret = (struct key_item){ .name.len = cur_get_le16(c) };
+	ret->name.data = cur_get(c, ret->name.len);
+	kind = cur_get_u8(c);
+	ret->has_value = kind != ITEM_NO_VALUE;
+	if (kind == ITEM_OFFSET)
+		ret->offset = (int64_t)cur_get_le64(c);
+	if (kind == ITEM_RECORD) {
+		if (!get_record(c, room) || !has_valid_headers(&room->rec) ||
+		    room->rec.key_len == RECORD_NULL)
+			return -EBADMSG;
+		ret->offset = room->rec.offset;
+		ret->batch = &room->batch;
+	}
+	return c->err || kind > ITEM_RECORD || ret->name.len > KEY_NAME_MAX ? -EBADMSG : 0;
+}
+
+static int put_items(struct be_partition *p, const struct part_view *v, const struct look *l,
+		     struct buf *out, int64_t ret[3])
+{
+	const uint64_t work_max = plog_work(p->log) + 4 * (uint64_t)WORK_MAX;
+	struct key_listing at = { .prefix = { l->key.data, MIN((size_t)l->v[1], l->key.len) },
+				  .after = l->key,
+				  .has_after = l->v[2] & LOOK_LIST_AFTER,
+				  .wants_records = l->v[2] & LOOK_LIST_RECORDS,
+				  .end = l->v[0] };
+
+	ret[0] = ret[1] = ret[2] = 0;
+	do {
+		struct key_item item;
+		const int r = key_log_list(p, v, &at, &item);
+
+		ret[0] = r == -ENODATA;
+		/* Return the items found so far. The next request gets the error. */
+		if (r)
+			return ret[0] || ret[2] ? 0 : r;
+		if (ret[2] && item.batch &&
+		    out->len + record_stored_len(item.batch->recs) > LOOK_BYTES_MAX)
+			break;
+		ret[1] = (int64_t)out->len;
+		put_item(out, &item);
+		at.after = item.name;
+		at.has_after = true;
+	} while (++ret[2] < l->v[3] && out->len < PAGE_BYTES_MAX && plog_work(p->log) < work_max);
+	return 0;
+}
+
+static int put_records(struct be_partition *p, const struct part_view *v, const struct look *l,
+		       struct buf *out, int64_t *ret_next)
+{
+	const uint64_t work_max = plog_work(p->log) + WORK_MAX;
+
+	*ret_next = l->v[0];
+	if (*ret_next >= v->end)
+		return -ENODATA;
+	for (unsigned i = 0; i < RECORDS_MAX && plog_work(p->log) < work_max; i++) {
+		const struct batch *b;
+		int64_t end = v->end;
+		const int r = l->what == LOOK_KEY_RECORDS
+				      ? key_log_next(p, v, l->key, *ret_next, &b)
+				      : key_log_scan(p, v, l->key, *ret_next, &b, &end);
+
+		if (r == -ENODATA || r == -EINPROGRESS) {
+			*ret_next = end;
+			break;
+		}
+		/* Return the records found so far. The next request gets the error. */
+		if (r)
+			return i ? 0 : r;
+		if (i && out->len + record_stored_len(b->recs) > LOOK_BYTES_MAX)
+			break;
+		put_record(out, b);
+		*ret_next = b->head.base_offset + 1;
+	}
+	return 0;
+}
+
+struct hash_walk {
+	const struct plog *log;
+	struct buf *out;
+	uint64_t work_max;
+	int64_t next, end;
+	bool has_prefixes;
+	size_t prefix_len;
+};
+
+static int put_hash(void *ctx, const struct batch_head *head, const struct record *rec)
+{
+	struct hash_walk *w = ctx;
+	const bool ends_batch = rec->offset == head->base_offset + head->cnt - 1;
+
+	w->next = MIN(rec->offset + 1, w->end);
+	if (rec->offset < w->end && rec->key_len != RECORD_NULL) {
+		buf_put_le64(w->out, (uint64_t)rec->offset);
+		buf_put_le64(w->out,
+			     record_key_hash((struct record_key){ rec->key, rec->key_len }));
+		if (w->has_prefixes)
+			buf_put_word16(w->out,
+				       (struct word){ (const char *)rec->key,
+						      MIN((size_t)rec->key_len, w->prefix_len) });
+	}
+	return w->next == w->end || w->out->len >= LOOK_BYTES_MAX ||
+	       (ends_batch && plog_work(w->log) >= w->work_max);
+}
+
+static int put_hashes(struct be_partition *p, const struct part_view *v, const struct look *l,
+		      struct buf *out, int64_t *ret_next)
+{
+	const int64_t offset = l->v[0];
+	struct hash_walk w = { .log = p->log,
+			       .has_prefixes = l->what == LOOK_KEY_PREFIXES,
+			       .prefix_len = MIN((size_t)l->v[1], (size_t)PART_KEY_LEN_MAX),
+			       .out = out,
+			       .work_max = plog_work(p->log) + WORK_MAX,
+			       .next = offset,
+			       .end = v->end };
+	int r;
+
+	if (offset < MAX(v->start, p->log->start_offset))
+		return -ESTALE;
+	if (offset >= v->end)
+		return -ENODATA;
+	r = plog_walk(p->log, offset, put_hash, &w, ret_next);
+	*ret_next = !r || r == -ENODATA ? v->end : w.next;
+	return *ret_next > offset ? 0 : r;
+}
+
+int key_log_look(struct be_partition *p, const struct part_view *v, const struct look *l,
+		 int64_t ret[3], struct buf *out)
+{
+	const struct batch *b;
+	int r = key_log_check(p);
+
+	if (r)
+		return r;
+	if (l->what == LOOK_KEY_BACK)
+		return key_log_back(p, v, l->key, l->v[0], l->v[1], ret);
+	if (l->what == LOOK_KEY_LIST)
+		return put_items(p, v, l, out, ret) ?: buf_err(out);
+	if (look_has_records(l->what))
+		return put_records(p, v, l, out, &ret[0]) ?: buf_err(out);
+	if (l->what == LOOK_KEY_HASHES || l->what == LOOK_KEY_PREFIXES)
+		return put_hashes(p, v, l, out, &ret[0]) ?: buf_err(out);
+	r = key_log_last(p, v, l->key, INT64_MAX, &b);
+	if (!r)
+		put_record(out, b);
+	return r ?: buf_err(out);
+}
+
+/* ---- Conditional appends ---- */
+
+void key_log_explain_conflict(int64_t expected_off, int64_t end, struct be_why *why)
+{
+	if (end)
+		snprintf(why->text, sizeof(why->text),
+			 "the key's newest record has offset %lld, so a write at @%lld conflicts: "
+			 "read the key and try again",
+			 (long long)end - 1, (long long)expected_off);
+	else
+		snprintf(why->text, sizeof(why->text),
+			 "the key has no record, so a write at @%lld conflicts: write at @0",
+			 (long long)expected_off);
+}
+
+static int explain_failure(const struct be_partition *p, int err, struct be_why *why)
+{
+	snprintf(why->text, sizeof(why->text), "cannot look up the key: %.300s",
+		 err == -EOPNOTSUPP		 ? key_log_explain(p)
+		 : err == -EBUSY		 ? "the key index is being built"
+		 : err == -EIO && *p->log->fault ? p->log->fault
+						 : log_errno_name(err));
+	/* Building the index can fail with any error, which must not pass for a conflict. */
+	return err == -EEXIST || err == -EDOM || err == -ERANGE ? -EIO : err;
+}
+
+int key_log_compare(struct be_partition *p, const struct part_view *v, struct record_key key,
+		    int64_t expected_off, int64_t *ret_end, struct be_why *why)
+{
+	const struct part_view whole = { .start = v->start, .end = p->log->next_offset };
+	const struct batch *b = NULL;
+	const int r = key_log_check(p) ?: key_log_last(p, &whole, key, INT64_MAX, &b);
+
+	if (r && r != -ENODATA)
+		return explain_failure(p, r, why);
+	*ret_end = r ? 0 : b->head.base_offset + 1;
+	if (*ret_end == expected_off || (!r && !expected_off && b->recs->value_len == RECORD_NULL))
+		return 0;
+	key_log_explain_conflict(expected_off, *ret_end, why);
+	return expected_off && *ret_end > expected_off ? -EEXIST : -EDOM;
+}

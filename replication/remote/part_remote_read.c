@@ -1,0 +1,811 @@
+/*
+ * Remote reads. If this broker has no replica of a partition, or a lagging one (part_source.c), the
+ * calls of part.h are sent to a broker with a current replica (part_remote_serve.c).
+ *
+ * A request (struct question) is sent at the end of the round and retried until it gets a response.
+ * The caller gets -EAGAIN, as for a page-cache miss, waits with part_fetch(), and is retried from
+ * the start when the response is available.
+ *
+ * Bytes and batches below the view's end change only with the leader epoch, so up to
+ * CACHE_BYTES_MAX of them are cached, and sequential readers get read-ahead. Any other response is
+ * valid only for callers that began before the request was sent (parts_begin()). A reader therefore
+ * sees every write that was acknowledged earlier, on any mount.
+ *
+ * While a local reader waits for records or polls the view, one *watch* request for changes of the
+ * view is always in flight.
+ */
+#include "replication/remote/part_remote_impl.h"
+#include "store/replica/copy.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+/* A request may be lost, so it is retried after this long without a response. */
+#define RETRY_MS 500
+/* The retry delay after a replica has redirected the request. */
+#define REDIRECT_RETRY_MS 20
+/* After a timeout, new requests fail immediately for this long. One system call can cause several
+ * requests, and should not wait for each of them. */
+#define FAIL_FAST_MS 1000
+/* The retry delay of a watch. The replica responds every second, even if nothing has changed. */
+#define WATCH_RETRY_MS 2000
+/* How long the view is kept up to date after it was last used. */
+#define VIEWED_MS 2000
+/* Responses that are unused for this long are dropped. */
+#define FORGET_MS 20000
+/* The cache limit for bytes and batches. Responses used within RECENT_MS may exceed it. */
+#define CACHE_BYTES_MAX (64U * MIB)
+#define RECENT_MS 2000
+/* Each key has requests of its own. Above this number, their responses are kept only for
+ * KEY_KEPT_MS plus a few round trips, so that the list stays short. */
+#define REQUESTS_MANY 128U
+#define KEY_KEPT_MS 20
+/* The minimum size of a random read. Read-ahead uses LOOK_BYTES_MAX. */
+#define FIRST_BYTES (128U * KIB)
+
+const struct part_far part_far_placeholder;
+
+static struct parts *all_of(const struct part_far *far)
+{
+	return far->part->topic->all;
+}
+
+static void touch(struct part_far *far)
+{
+	if (list_is_empty(&far->link))
+		list_put(&all_of(far)->fars, &far->link);
+	if (far->part->replica)
+		part_replica_tend(far->part->replica);
+}
+
+bool part_far_is_active(const struct be_partition *p)
+{
+	return p->far && !p->is_dormant && !list_is_empty(&p->far->link);
+}
+
+/* ---- Requests ---- */
+
+static bool has_data(const struct question *q)
+{
+	return q->look.what == LOOK_BYTES || q->look.what == LOOK_BATCHES ||
+	       look_has_records(q->look.what);
+}
+
+void part_far_forget(struct part_far *far, struct question *q)
+{
+	struct parts *all = all_of(far);
+
+	if (all->far_missing == q)
+		all->far_missing = NULL;
+	if (far->decoded.source == &q->data)
+		far->decoded.source = NULL;
+	all->far_bytes -= q->data.len;
+	far->request_cnt--;
+	waiters_free(&q->waiters);
+	list_remove(&q->link);
+	buf_fini(&q->data);
+	free(q);
+}
+
+static struct question *request_new(struct part_far *far, const struct look *l)
+{
+	struct parts *all = all_of(far);
+	struct question *q = calloc(1, sizeof(*q) + l->key.len);
+
+	if (!q)
+		return NULL;
+	q->look = *l;
+	look_keep_key(&q->look, q->key);
+	far->request_cnt++;
+	q->look.id = ++all->look_id;
+	q->since_ms = all->mono_ms;
+	q->due_ms = INT64_MIN;
+	list_init(&q->link);
+	list_init(&q->waiters);
+	list_put(&far->requests, &q->link);
+	touch(far);
+	return q;
+}
+
+/* Whether the response to q is recent enough for the current caller. */
+static bool is_fresh(const struct part_far *far, const struct question *q)
+{
+	/* Each read of an idle key would otherwise add an empty range that the next one follows. */
+	bool is_empty = look_has_records(q->look.what) && !q->data.len;
+	/* Only batches are filtered here, and the replica may not have known of an erasure yet. */
+	bool may_be_erased = far->part->erasures && q->look.what != LOOK_BATCHES;
+
+	return !q->round || q->round >= parts_since(all_of(far)) ||
+	       (has_data(q) && !is_empty && !may_be_erased && !(q->is_done && q->answer.err));
+}
+
+/* Whether q requests, or has received, the data that l asks for. */
+static bool covers(const struct question *q, const struct look *l)
+{
+	int64_t at = l->v[0];
+
+	if (q->look.what != l->what || q->look.key.len != l->key.len ||
+	    (l->key.len && memcmp(q->key, l->key.data, l->key.len)))
+		return false;
+	if (!has_data(q) || (q->is_done && q->answer.err))
+		return !memcmp(q->look.v, l->v, sizeof(l->v));
+	if (q->is_done)
+		return at >= q->from && at < q->to;
+	return at >= q->look.v[0] && at < q->look.v[0] + MAX(q->look.v[1], 1);
+}
+
+/* An error counts only if no later request has succeeded or is pending. */
+static struct question *find(const struct part_far *far, const struct look *l)
+{
+	struct question *found = NULL;
+
+	LIST_FOREACH(pos, &far->requests) {
+		struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		if (!covers(q, l) || !is_fresh(far, q))
+			continue;
+		found = q;
+		if (!q->is_done || !q->answer.err || !has_data(q))
+			break;
+	}
+	return found;
+}
+
+static void explain_timeout(struct part_far *far)
+{
+	snprintf(far->fault, sizeof(far->fault),
+		 "no replica of %.150s-%u responded within request.timeout.ms",
+		 far->part->topic->name, far->part->number);
+}
+
+int part_far_ask(struct part_far *far, const struct look *l, struct question **ret)
+{
+	struct parts *all = all_of(far);
+	struct question *q = find(far, l);
+
+	if (!q && all->mono_ms < far->fail_fast_ms) {
+		explain_timeout(far);
+		return -EHOSTUNREACH;
+	}
+	if (!q)
+		q = request_new(far, l);
+	if (!q)
+		return -ENOMEM;
+	if (!q->is_done) {
+		parts_miss(all, NULL, q, false);
+		return -EAGAIN;
+	}
+	q->used_ms = all->mono_ms;
+	*ret = q;
+	if (q->answer.err == -EHOSTUNREACH && !*q->answer.sentence)
+		explain_timeout(far);
+	else if (q->answer.err == -EIO || q->answer.err == -EHOSTUNREACH)
+		snprintf(far->fault, sizeof(far->fault), "%s", q->answer.sentence);
+	return q->answer.err;
+}
+
+/* Like part_far_ask(), for a request that returns only numbers. */
+static int ask_for(struct be_partition *p, const struct look *l, int64_t *ret)
+{
+	struct question *q = NULL;
+	int r = part_wake(p);
+
+	if (!r)
+		r = part_far_ask(p->far, l, &q);
+	if (q)
+		memcpy(ret, q->answer.v, sizeof(q->answer.v));
+	return r;
+}
+
+int part_far_fetch(struct parts *all, struct completion *token)
+{
+	struct question *q = all->far_missing;
+
+	all->far_missing = NULL;
+	return q && !q->is_done ? waiter_put(&q->waiters, token) : -ENOENT;
+}
+
+bool part_far_miss_is_cold(const struct parts *all)
+{
+	return all->far_missing && all->far_missing->is_cold;
+}
+
+/* Resumes the waiters in the next round. */
+static void wake(struct part_far *far, struct question *q)
+{
+	while (!list_is_empty(&q->waiters)) {
+		struct list *w = q->waiters.next;
+
+		list_remove(w);
+		list_put(&all_of(far)->turns, w);
+	}
+}
+
+static void finish(struct part_far *far, struct question *q)
+{
+	q->is_done = true;
+	q->used_ms = all_of(far)->mono_ms;
+	q->took_ms = q->used_ms - q->since_ms;
+	q->done_round = all_of(far)->round;
+	wake(far, q);
+}
+
+/* ---- Sending ---- */
+
+static void send_out(struct part_far *far, struct look *l, unsigned *tries)
+{
+	struct parts *all = all_of(far);
+	uint32_t node = part_source_node(far->part, *tries);
+
+	l->end = MAX(far->view.end, far->part->replica->acked_end);
+	if (!node)
+		return;
+	++*tries;
+	all->events.look(all->events.ctx, far->part, node, l);
+}
+
+static void give_up(struct part_far *far, struct question *q)
+{
+	/* Without a round, the error would also apply to every later caller. */
+	if (!q->round)
+		q->round = all_of(far)->round;
+	q->answer.err = -EHOSTUNREACH;
+	far->fail_fast_ms = all_of(far)->mono_ms + FAIL_FAST_MS;
+	finish(far, q);
+}
+
+/* The waiters use a response in the round after its arrival, however late that is. */
+static bool is_surplus(const struct part_far *far, const struct question *q)
+{
+	const struct parts *all = all_of(far);
+
+	return look_is_by_key(q->look.what) && far->request_cnt > REQUESTS_MANY &&
+	       all->round > q->done_round + 2 &&
+	       all->mono_ms - q->used_ms >= KEY_KEPT_MS + 4 * q->took_ms;
+}
+
+static void step_request(struct part_far *far, struct question *q, int64_t paused_ms)
+{
+	struct parts *all = all_of(far);
+	bool is_recent = all->mono_ms - q->used_ms < RECENT_MS;
+
+	q->since_ms += paused_ms;
+	if (!q->is_done && !q->is_slow && all->mono_ms - q->since_ms >= PARTS_STATUS_MS) {
+		q->is_slow = true;
+		wake(far, q);
+	}
+	if (!q->is_done && all->mono_ms - q->since_ms >= all->timeout_ms) {
+		give_up(far, q);
+	} else if (!q->is_done && all->mono_ms >= q->due_ms) {
+		if (!q->round)
+			q->round = all->round;
+		q->due_ms = all->mono_ms + RETRY_MS;
+		/* Stay with the replica that is downloading the records. */
+		q->tries -= q->is_busy && q->tries;
+		q->is_busy = false;
+		send_out(far, &q->look, &q->tries);
+	} else if (q->is_done &&
+		   (all->mono_ms - q->used_ms >= FORGET_MS || is_surplus(far, q) ||
+		    (!is_recent && (!has_data(q) || all->far_bytes > CACHE_BYTES_MAX)))) {
+		part_far_forget(far, q);
+	}
+}
+
+/* Whether a reader waits or polls for new records. */
+static bool has_readers(const struct be_partition *p)
+{
+	return p->topic->all->mono_ms - p->far->viewed_ms < VIEWED_MS || part_has_waiters(p);
+}
+
+static void watch(struct part_far *far)
+{
+	struct parts *all = all_of(far);
+
+	if (all->mono_ms < far->watch_ms)
+		return;
+	far->watch = (struct look){ .id = ++all->look_id,
+				    .what = LOOK_VIEW,
+				    .v = { far->view.start, far->view.end } };
+	far->watch_ms = all->mono_ms + WATCH_RETRY_MS;
+	send_out(far, &far->watch, &far->watch_tries);
+}
+
+/* Releases the buffers of an idle partition. */
+static void deactivate(struct part_far *far)
+{
+	list_remove(&far->link);
+	remote_batch_release(&far->decoded);
+}
+
+void part_far_step(struct parts *all, int64_t paused_ms)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &all->fars) {
+		struct part_far *far = LIST_ENTRY(pos, struct part_far, link);
+		bool has_some = has_readers(far->part);
+
+		LIST_FOREACH_SAFE(at, next, &far->requests)
+			step_request(far, LIST_ENTRY(at, struct question, link), paused_ms);
+		if (has_some)
+			watch(far);
+		else if (list_is_empty(&far->requests))
+			deactivate(far);
+	}
+	/* An abandoned remote miss must not delay the next request that misses the disk. */
+	all->far_missing = NULL;
+	all->round++;
+}
+
+void part_far_give_up(struct parts *all)
+{
+	LIST_FOREACH(pos, &all->fars) {
+		struct part_far *far = LIST_ENTRY(pos, struct part_far, link);
+
+		LIST_FOREACH(at, &far->requests) {
+			struct question *q = LIST_ENTRY(at, struct question, link);
+
+			if (!q->is_done)
+				give_up(far, q);
+		}
+	}
+}
+
+void part_far_tend(struct be_partition *p)
+{
+	part_far_on_set(p);
+	if (p->far && has_readers(p))
+		touch(p->far);
+}
+
+static void drop_cache(struct part_far *far)
+{
+	LIST_FOREACH_SAFE(pos, tmp, &far->requests) {
+		struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		if (q->is_done && (has_data(q) || q->look.what == LOOK_KEY_LIST) && !q->answer.err)
+			part_far_forget(far, q);
+	}
+}
+
+void part_far_anew(struct be_partition *p)
+{
+	if (!p->far)
+		return;
+	LIST_FOREACH(pos, &p->far->requests) {
+		struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		q->due_ms = INT64_MIN;
+		q->tries = 0;
+	}
+	/* A power loss or an unclean election may have replaced the records. */
+	drop_cache(p->far);
+	p->far->watch_ms = INT64_MIN;
+	p->far->watch_tries = 0;
+	p->far->fail_fast_ms = INT64_MIN;
+	p->far->is_confirmed = false;
+}
+
+void part_far_discard(struct be_partition *p)
+{
+	if (!p->far || p->is_dormant)
+		return;
+	LIST_FOREACH_SAFE(pos, tmp, &p->far->requests) {
+		struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		if (!q->is_done) {
+			q->look.id = ++p->topic->all->look_id;
+			q->due_ms = INT64_MIN;
+		} else if (q->data.len) {
+			part_far_forget(p->far, q);
+		}
+	}
+}
+
+bool part_is_away(const struct be_partition *p)
+{
+	return p->is_dormant ? !part_source_node(p, 0) : p->far && p->far->is_away;
+}
+
+bool part_far_is_slow(const struct be_partition *p)
+{
+	if (p->is_dormant)
+		return false;
+	LIST_FOREACH(pos, &p->far->requests) {
+		const struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		if (q->is_slow && (!q->is_done || q->answer.err == -EHOSTUNREACH))
+			return true;
+	}
+	return p->topic->all->mono_ms < p->far->fail_fast_ms;
+}
+
+void part_far_on_set(struct be_partition *p)
+{
+	struct part_far *far = p->far;
+	bool was_away = part_is_away(p), could_ask = far && far->can_ask;
+
+	if (!far)
+		return;
+	far->is_away = !part_source_node(p, 0);
+	far->can_ask = part_source_can_ask(p);
+	if (far->is_away == was_away && far->can_ask == could_ask)
+		return;
+	/* Wake readers, so that they skip this partition or resume reading it. */
+	LIST_FOREACH(pos, &far->requests)
+		wake(far, LIST_ENTRY(pos, struct question, link));
+	part_far_anew(p);
+	if (was_away)
+		all_of(far)->events.on_risen(all_of(far)->events.ctx, p, true);
+}
+
+/* ---- Responses ---- */
+
+/* The view's end only rises, unless a newer leader reports that committed records were lost. */
+static void take_view(struct part_far *far, const struct look_answer *a, uint64_t round)
+{
+	struct parts *all = all_of(far);
+	struct part_replica *pr = far->part->replica;
+	bool is_first = !far->has_view;
+	bool is_new = is_first || a->size.leader_epoch > far->size.leader_epoch;
+	bool has_risen = is_new || a->view.end > far->view.end;
+	struct part_view view = a->view;
+
+	if (a->err == -EAGAIN)
+		return;
+	/* A follower raises its log start after the leader. */
+	if (far->is_confirmed && !is_new && view.start < far->view.start) {
+		view.start = far->view.start;
+		view.start_pos = far->view.start_pos;
+	}
+	/* An unclean election may have lost the write. */
+	if (a->size.leader_epoch > pr->acked_epoch)
+		pr->acked_end = MIN(pr->acked_end, a->view.end);
+	pr->committed_end = MIN(pr->committed_end, pr->acked_end);
+	far->view_round = MAX(far->view_round, round);
+	far->is_confirmed = true;
+	part_replica_touch(pr);
+	if (a->view.end < far->view.end && a->size.leader_epoch <= far->size.leader_epoch)
+		return;
+	/* A replica that was still in the previous epoch may have filled the cache again. */
+	if (is_new)
+		drop_cache(far);
+	all->far_leaders += is_new;
+	far->view = view;
+	far->size = a->size;
+	far->has_view = true;
+	if (is_first && all->events.on_open(all->events.ctx, far->part))
+		far->has_view = false; /* out of memory: try again with the next response */
+	if (has_risen)
+		all->events.on_risen(all->events.ctx, far->part, true);
+}
+
+static int take_data(struct question *q, const void *data, size_t len)
+{
+	struct copy_reader r;
+
+	buf_put(&q->data, data, len);
+	if (buf_err(&q->data))
+		return -ENOMEM;
+	q->from = q->look.v[0];
+	if (q->look.what == LOOK_BYTES) {
+		q->to = q->from + (int64_t)len;
+		return len ? 0 : -EBADMSG;
+	}
+	if (look_is_by_key(q->look.what)) {
+		q->to = MIN(q->answer.v[0], q->answer.view.end);
+		return !has_data(q) || q->to > q->from ? 0 : -EBADMSG;
+	}
+	if (copy_reader_init(&r, q->data.data, q->data.len))
+		return -EBADMSG;
+	/* Uncommitted records may be replaced, so do not cache them. */
+	q->to = MIN(r.next, q->answer.view.end);
+	return q->to > q->from ? 0 : -EBADMSG;
+}
+
+/* The replica has no record from the requested offset to the end of its view. That is a gap only
+ * as far as its view reaches. Returns false if it reaches less far than the view here. */
+static bool take_gap(struct part_far *far, struct question *q, const struct look_answer *a)
+{
+	q->from = q->look.v[0];
+	q->to = a->view.end;
+	if (q->to > q->from)
+		q->answer.err = 0;
+	return q->to > q->from || q->from >= far->view.end;
+}
+
+static void take_response(struct part_far *far, struct question *q, const struct look_answer *a,
+			  const void *data, size_t len)
+{
+	struct parts *all = all_of(far);
+
+	if (a->err == -EAGAIN) {
+		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
+		return;
+	}
+	if (a->err == -EBUSY) {
+		if (!q->is_cold)
+			wake(far, q);
+		q->is_cold = q->is_busy = true;
+		q->is_slow = false;
+		q->since_ms = all->mono_ms;
+		return;
+	}
+	q->answer = *a;
+	if (!a->err && (has_data(q) || look_is_by_key(q->look.what)))
+		q->answer.err = take_data(q, data, len);
+	if (q->answer.err)
+		buf_reset(&q->data);
+	all->far_bytes += q->data.len;
+	take_view(far, a, q->round);
+	if (a->err == -ENODATA && has_data(q) && q->look.what != LOOK_BYTES &&
+	    !take_gap(far, q, a)) {
+		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
+		return;
+	}
+	finish(far, q);
+	if (q->is_cold)
+		all->events.on_risen(all->events.ctx, far->part, true);
+}
+
+void part_on_seen(struct be_partition *p, const struct look_answer *a, const void *data, size_t len)
+{
+	const struct look_answer redirect = { .id = a->id, .err = -EAGAIN };
+	struct part_far *far = p->far;
+
+	if (!far || p->is_dormant)
+		return;
+	/* That replica may still have records that a later leader has dropped. */
+	if (a->err != -EBUSY && far->has_view && a->size.leader_epoch < far->size.leader_epoch)
+		a = &redirect;
+	if (a->err != -EAGAIN)
+		far->fail_fast_ms = INT64_MIN;
+	if (a->id == far->watch.id) {
+		far->watch.id = 0;
+		far->watch_ms = all_of(far)->mono_ms;
+		if (a->err == -EAGAIN)
+			far->watch_ms += REDIRECT_RETRY_MS;
+		take_view(far, a, 0);
+		return;
+	}
+	LIST_FOREACH(pos, &far->requests) {
+		struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		if (q->look.id != a->id || q->is_done)
+			continue;
+		take_response(far, q, a, data, len);
+		return;
+	}
+}
+
+/* ---- The calls of part.h ---- */
+
+int part_far_open(struct be_partition *p, struct be_why *why)
+{
+	struct look l = { .what = LOOK_VIEW, .v = { -1, -1 } };
+	int r = part_wake(p);
+	struct part_far *far = p->far;
+	struct question *q;
+
+	if (r)
+		return r;
+	if (far->has_view && far->view_round >= parts_since(all_of(far)))
+		return 0;
+	/* Like any replica that is cut off, a lagging one serves what it knows to be committed. */
+	if (p->log && far->has_view && !part_source_can_ask(p) &&
+	    far->view.end >= p->replica->acked_end)
+		return 0;
+	r = part_far_ask(far, &l, &q);
+	if (r && r != -EAGAIN)
+		snprintf(why->text, sizeof(why->text), "%s", far->fault);
+	return r;
+}
+
+bool part_far_has_ends(const struct be_partition *p)
+{
+	return p->is_dormant ? p->has_ends : p->far->has_view;
+}
+
+bool part_far_is_unconfirmed(const struct be_partition *p)
+{
+	return p->log && !p->far->is_confirmed;
+}
+
+int64_t part_far_end(const struct be_partition *p)
+{
+	return p->far->view.end;
+}
+
+const struct part_view *part_far_view(struct be_partition *p)
+{
+	if (part_wake(p))
+		return &p->view;
+	p->far->viewed_ms = all_of(p->far)->mono_ms;
+	touch(p->far);
+	return &p->far->view;
+}
+
+void part_far_size(const struct be_partition *p, struct part_size *ret)
+{
+	*ret = p->far->size;
+}
+
+const char *part_far_fault(const struct be_partition *p)
+{
+	return p->far->fault;
+}
+
+uint64_t part_far_work(const struct be_partition *p)
+{
+	return p->far->decoded.work;
+}
+
+int part_far_look(struct be_partition *p, enum look_what what, const int64_t v[5], int64_t ret[3])
+{
+	struct look l = { .what = what };
+
+	memcpy(l.v, v, sizeof(l.v));
+	return ask_for(p, &l, ret);
+}
+
+/* Reads ahead if q continues a sequential read. */
+static void fetch_next(struct part_far *far, const struct question *q)
+{
+	struct look l = { .what = LOOK_BYTES, .v = { q->to, LOOK_BYTES_MAX } };
+	struct look before = { .what = LOOK_BYTES, .v = { q->from - 1 } };
+	bool is_sequential = (uint64_t)q->from == far->view.start_pos || find(far, &before);
+
+	/* Without memory, the data is requested on demand. */
+	if (is_sequential && (uint64_t)q->to < far->view.end_pos && !find(far, &l))
+		(void)request_new(far, &l);
+}
+
+int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part_bytes *ret,
+		   uint64_t *ret_next)
+{
+	int r = part_wake(p);
+	struct part_far *far = p->far;
+	struct look l = { .what = LOOK_BYTES,
+			  .v = { (int64_t)pos,
+				 (int64_t)MIN(MAX(max_len, FIRST_BYTES), LOOK_BYTES_MAX) } };
+	struct question *q = NULL;
+
+	if (r)
+		return r;
+	if (far->has_view && pos >= far->view.end_pos)
+		return -ENODATA;
+	/* Deleted records are not served, even if they are still cached. */
+	if (far->has_view && pos < far->view.start_pos) {
+		*ret_next = far->view.start_pos;
+		return -ESTALE;
+	}
+	r = part_far_ask(far, &l, &q);
+	if (r && q)
+		*ret_next = (uint64_t)q->answer.v[0];
+	if (r)
+		return r;
+	if (!p->erasures)
+		fetch_next(far, q);
+	*ret = (struct part_bytes){ .mem = q->data.data + (pos - (uint64_t)q->from),
+				    .file = p->replica->serial,
+				    .os_fd = -1,
+				    .fd = -1,
+				    .file_pos = pos,
+				    .len = (size_t)MIN((uint64_t)q->to - pos, max_len) };
+	return 0;
+}
+
+/* Decodes the next batch into far->decoded. With ret_epochs, it describes a batch or skip instead.
+ */
+static int find_batch(struct be_partition *p, int64_t off, struct batch_epochs *ret_epochs)
+{
+	int r = part_wake(p);
+	struct part_far *far = p->far;
+
+	while (!r) {
+		struct look l = { .what = LOOK_BATCHES, .v = { off } };
+		struct question *q;
+
+		if (far->has_view && off >= far->view.end)
+			return -ENODATA;
+		if (far->has_view && off < far->view.start)
+			return -ESTALE;
+		r = part_far_ask(far, &l, &q);
+		/* The view has risen past the offset since that response. */
+		if (r == -ENODATA && far->has_view) {
+			part_far_forget(far, q);
+			r = part_far_ask(far, &l, &q);
+		}
+		if (!r && q->data.len)
+			r = ret_epochs ? remote_batch_epochs(&q->data, off, q->to, ret_epochs)
+				       : remote_batch_find(&far->decoded, &q->data, off, q->to);
+		off = r ? off : q->to;
+	}
+	if (r < 0)
+		return r;
+	off = ret_epochs ? ret_epochs->start : far->decoded.batch.head.base_offset;
+	return off < far->view.end ? 0 : -ENODATA;
+}
+
+int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret)
+{
+	int r = find_batch(p, off, NULL);
+
+	if (!r)
+		*ret = &p->far->decoded.batch;
+	return r;
+}
+
+int part_far_epochs(struct be_partition *p, int64_t off, struct batch_epochs *ret)
+{
+	return find_batch(p, off, ret);
+}
+
+int32_t part_far_epoch(const struct be_partition *p)
+{
+	if (p->is_dormant)
+		return p->has_ends ? p->dormant.view_epoch : -1;
+	return p->far && p->far->has_view ? p->far->size.leader_epoch : -1;
+}
+
+/* ---- Switching between local and remote reads ---- */
+
+int part_far_begin(struct be_partition *p, bool has_view)
+{
+	struct part_size size = { 0 };
+	struct part_far *far;
+
+	if (p->far)
+		return 0;
+	if (has_view && p->replica)
+		part_source_size(p->replica, &size);
+	far = calloc(1, sizeof(*far));
+	if (!far)
+		return -ENOMEM;
+	far->part = p;
+	list_init(&far->link);
+	list_init(&far->requests);
+	far->view = *part_view(p);
+	far->size = size;
+	far->has_view = has_view;
+	far->viewed_ms = INT64_MIN / 2;
+	far->fail_fast_ms = INT64_MIN;
+	p->far = far;
+	p->topic->all->far_leaders += has_view;
+	p->is_open = true;
+	p->first_offset = INT64_MAX;
+	return 0;
+}
+
+void part_far_save(struct be_partition *p)
+{
+	p->view = p->far->view;
+	p->has_ends = p->far->has_view;
+	p->dormant.view_epoch = p->far->size.leader_epoch;
+}
+
+/* part_far_begin() has copied the view. */
+void part_far_restore(struct be_partition *p)
+{
+	p->far->has_view = p->has_ends;
+	p->far->size.leader_epoch = p->dormant.view_epoch;
+	part_far_on_set(p);
+}
+
+void part_far_free(struct be_partition *p)
+{
+	struct part_far *far = p->far;
+
+	if (!far)
+		return;
+	/* Waiters are retried, and then read the local log. */
+	LIST_FOREACH_SAFE(pos, tmp, &far->requests) {
+		struct question *q = LIST_ENTRY(pos, struct question, link);
+
+		finish(far, q);
+		part_far_forget(far, q);
+	}
+	list_remove(&far->link);
+	remote_batch_release(&far->decoded);
+	free(far);
+	p->far = NULL;
+}
