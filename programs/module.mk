@@ -37,11 +37,14 @@ programs/http/filter_CHECKS := http_filter*
 
 # topicfs-http, with the console in console/.
 FOLDERS += programs/http
-programs/http_SRC := admission.c append.c asset.c cluster.c committed.c conns.c consume.c \
-	encoding.c event_id.c feed.c follow.c group.c group_change.c group_list.c \
-	broadcast.c follow_events.c follow_range.c tail.c lane.c repeat.c wire.c guard.c key.c \
-	member.c message.c offsets.c once.c operations.c producer.c publish.c queue.c redrive.c \
-	route.c server.c settings.c topic.c files.c trash_calls.c upgrade.c values.c
+programs/http_SRC := asset.c message.c route.c admin/cluster.c admin/operations.c admin/settings.c \
+	admin/topic.c admin/trash_calls.c consume/broadcast.c consume/consume.c consume/event_id.c \
+	consume/feed.c consume/follow.c consume/follow_events.c consume/follow_range.c \
+	consume/key.c consume/offsets.c consume/tail.c consume/values.c groups/committed.c \
+	groups/group.c groups/group_change.c groups/group_list.c groups/member.c groups/queue.c \
+	groups/redrive.c publish/append.c publish/lane.c publish/producer.c publish/publish.c \
+	publish/repeat.c server/admission.c server/conns.c server/encoding.c server/files.c \
+	server/guard.c server/once.c server/server.c server/upgrade.c server/wire.c
 programs/http_USES := lib/record programs/client programs/security programs/http/filter \
 	lib/net/address.h lib/io/thread.h \
 	lib/io/bundle.h raft/metadata/topic_config.h programs/mirror/core/link_settings.h \

@@ -5,7 +5,7 @@
 #include "daemon/broker/broker_health.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinators/groups/coordinator.h"
-#include "daemon/coordinators/groups/hold_message.h"
+#include "daemon/coordinators/groups/offsets/hold_message.h"
 #include "daemon/coordinators/transactions/transactions.h"
 #include "daemon/core/callers/caller.h"
 #include "daemon/mirrors/mirrors.h"

@@ -8,20 +8,20 @@ daemon/coordinators/commit_CHECKS := kafka_transaction_corrupt tier_rules model_
 # The group coordinator: offsets, members, dead letters and their redrives.
 FOLDERS += daemon/coordinators/groups
 daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator_acks.c \
-	coordinator_begin.c coordinator_damage.c coordinator_failover.c coordinator_holds.c \
-	coordinator_letter.c coordinator_log.c coordinator_lower.c coordinator_member.c \
-	coordinator_metrics.c coordinator_offset.c coordinator_pending.c \
-	coordinator_lookup.c coordinator_chores.c coordinator_dlq.c coordinator_import.c \
-	coordinator_kafka.c coordinator_mode.c coordinator_topics.c coordinator_text.c \
-	coordinator_list.c \
-	coordinator_load.c coordinator_transact.c hold_message.c offsets_view.c \
-	coordinator_resume.c coordinator_clients.c coordinator_roster.c coordinator_sender.c \
-	coordinator_backlog.c \
-	coordinator_expiry.c coordinator_retain.c \
-	coordinator_age.c coordinator_problems.c coordinator_watch.c \
-	coordinator_who.c coordinator_lag.c \
-	redrive_audience.c redrive_command.c redrive_job.c redrive_state.c redrive_step.c \
-	redrive_target.c
+	coordinator_chores.c coordinator_damage.c coordinator_failover.c coordinator_load.c \
+	coordinator_log.c coordinator_lookup.c coordinator_mode.c coordinator_topics.c \
+	letters/coordinator_dlq.c letters/coordinator_letter.c letters/coordinator_retain.c \
+	letters/redrive_audience.c letters/redrive_command.c letters/redrive_job.c \
+	letters/redrive_state.c letters/redrive_step.c letters/redrive_target.c \
+	members/coordinator_begin.c members/coordinator_clients.c members/coordinator_member.c \
+	members/coordinator_resume.c members/coordinator_roster.c members/coordinator_sender.c \
+	members/coordinator_who.c offsets/coordinator_expiry.c offsets/coordinator_holds.c \
+	offsets/coordinator_import.c offsets/coordinator_kafka.c offsets/coordinator_lower.c \
+	offsets/coordinator_offset.c offsets/coordinator_pending.c offsets/coordinator_transact.c \
+	offsets/hold_message.c offsets/offsets_view.c status/coordinator_age.c \
+	status/coordinator_backlog.c status/coordinator_lag.c status/coordinator_list.c \
+	status/coordinator_metrics.c status/coordinator_problems.c status/coordinator_text.c \
+	status/coordinator_watch.c
 daemon/coordinators/groups_USES := daemon/coordinators/commit lib/record daemon/coordinators/core \
 	raft/metadata replication/part.h replication/read/part_cursor.h \
 	replication/append/part_import.h replication/append/record_check.h daemon/core \

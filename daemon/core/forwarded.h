@@ -13,16 +13,17 @@ enum forwarded_kind {
 	FORWARDED_ELSEWHERE, /* the receiver is not the coordinator */
 	FORWARDED_OUTDATED,  /* the transactional id has changed since the request's moment */
 	FORWARDED_MALFORMED,
-	FORWARDED_HOLD,	  /* no Kafka request: see daemon/coordinators/groups/hold_message.h */
+	FORWARDED_HOLD,	  /* no Kafka request: see daemon/coordinators/groups/offsets/hold_message.h
+			   */
 	FORWARDED_SURVEY, /* nor are these: see daemon/mirrors/survey.h */
 	FORWARDED_SURVEYED,
 	FORWARDED_OFFSETS, /* see daemon/mirrors/group_offsets.h */
 	FORWARDED_OFFSETS_STORED,
 	FORWARDED_ASK_HEALTH, /* see daemon/broker/broker_health.c */
 	FORWARDED_HEALTH,
-	FORWARDED_UNFINISHED,	 /* see daemon/coordinators/groups/coordinator_retain.c */
+	FORWARDED_UNFINISHED,	 /* see daemon/coordinators/groups/letters/coordinator_retain.c */
 	FORWARDED_HORIZON,	 /* see daemon/broker/horizon.h */
-	FORWARDED_ASK_CONSUMERS, /* see daemon/coordinators/groups/redrive_audience.c */
+	FORWARDED_ASK_CONSUMERS, /* see daemon/coordinators/groups/letters/redrive_audience.c */
 	FORWARDED_CONSUMERS,
 	FORWARDED_KIND_CNT,
 };

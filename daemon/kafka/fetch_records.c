@@ -1,7 +1,7 @@
 /* Renders the records of one partition for a Fetch response. */
 #include "daemon/kafka/fetch.h"
 
-#include "daemon/coordinators/groups/offsets_view.h"
+#include "daemon/coordinators/groups/offsets/offsets_view.h"
 #include "daemon/kafka/intake.h"
 #include "lib/base/assert.h"
 #include "lib/record/compressed.h"

@@ -1,6 +1,6 @@
 #include "daemon/kafka/forward.h"
 
-#include "daemon/coordinators/groups/coordinator_roster.h"
+#include "daemon/coordinators/groups/members/coordinator_roster.h"
 #include "daemon/kafka/connection.h"
 #include "daemon/kafka/front.h"
 #include "raft/metalog/quorum.h"

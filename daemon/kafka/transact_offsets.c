@@ -1,7 +1,7 @@
 /* TxnOffsetCommit. The group's coordinator checks the member (coordinator_sender.c). */
 #include "daemon/coordinators/core/request.h"
-#include "daemon/coordinators/groups/coordinator_roster.h"
-#include "daemon/coordinators/groups/hold_message.h"
+#include "daemon/coordinators/groups/members/coordinator_roster.h"
+#include "daemon/coordinators/groups/offsets/hold_message.h"
 #include "daemon/kafka/transact.h"
 #include "daemon/kafka/transact_job.h"
 #include "lib/base/assert.h"

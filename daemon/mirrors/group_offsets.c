@@ -1,6 +1,6 @@
 #include "daemon/mirrors/group_offsets.h"
 
-#include "daemon/coordinators/groups/coordinator_roster.h"
+#include "daemon/coordinators/groups/members/coordinator_roster.h"
 #include "lib/protocol/call.h"
 
 #include <errno.h>

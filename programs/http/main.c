@@ -9,10 +9,10 @@
 #include "programs/client/liveness.h"
 #include "programs/client/program.h"
 #include "programs/client/reporter.h"
-#include "programs/http/append.h"
-#include "programs/http/broadcast.h"
-#include "programs/http/member.h"
-#include "programs/http/server.h"
+#include "programs/http/consume/broadcast.h"
+#include "programs/http/groups/member.h"
+#include "programs/http/publish/append.h"
+#include "programs/http/server/server.h"
 #include "programs/security/secrets.h"
 
 #include <malloc.h>

@@ -1,6 +1,6 @@
 /* A valid event ID, in either syntax, means the same after it is encoded with a topic's identity.
  */
-#include "programs/http/event_id.h"
+#include "programs/http/consume/event_id.h"
 #include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>

@@ -10,13 +10,14 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 # Individual decoders, listed here because building their whole folders with clang is slow.
 fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c daemon/core/backend/view.c \
 	programs/http/message.c programs/http/filter/filter_match.c \
-	programs/http/filter/filter_parse.c programs/http/event_id.c programs/http/offsets.c \
-	fusefs/write/schema_text.c lib/net/frame.c daemon/coordinators/producers/producer.c \
-	daemon/coordinators/producers/producer_start.c fusefs/groups/stream_name.c \
-	daemon/coordinators/groups/hold_message.c daemon/access/user_text.c \
-	replication/keys/part_key_log.c replication/append/part_payload.c \
-	daemon/cluster/wire_compressed.c fusefs/fs_wire.c fusefs/forward/guest_scope.c \
-	daemon/core/health_list.c daemon/coordinators/transactions/transactions_sequence.c \
+	programs/http/filter/filter_parse.c programs/http/consume/event_id.c \
+	programs/http/consume/offsets.c fusefs/write/schema_text.c lib/net/frame.c \
+	daemon/coordinators/producers/producer.c daemon/coordinators/producers/producer_start.c \
+	fusefs/groups/stream_name.c daemon/coordinators/groups/offsets/hold_message.c \
+	daemon/access/user_text.c replication/keys/part_key_log.c \
+	replication/append/part_payload.c daemon/cluster/wire_compressed.c fusefs/fs_wire.c \
+	fusefs/forward/guest_scope.c daemon/core/health_list.c \
+	daemon/coordinators/transactions/transactions_sequence.c \
 	daemon/coordinators/transactions/transactions_stage_record.c replication/keys/key_times.c
 fuzz_USES := programs/mirror/source programs/bucket/aws programs/kafka raft/metadata lib/schema \
 	daemon/coordinators/core store

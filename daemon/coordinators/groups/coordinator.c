@@ -1,4 +1,4 @@
-#include "daemon/coordinators/groups/coordinator_watch.h"
+#include "daemon/coordinators/groups/status/coordinator_watch.h"
 
 #include "lib/base/array.h"
 #include "lib/base/fund.h"

@@ -7,7 +7,7 @@
  * but only the coordinator serves their members. After a leader change, the new coordinator loads
  * the shard as it does at startup, and the members' mounts reopen their files there.
  */
-#include "daemon/coordinators/groups/coordinator_watch.h"
+#include "daemon/coordinators/groups/status/coordinator_watch.h"
 
 #include "lib/base/fund.h"
 

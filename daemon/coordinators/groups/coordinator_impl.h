@@ -8,7 +8,7 @@
 #include "daemon/coordinators/core/group.h"
 #include "daemon/coordinators/core/group_record.h"
 #include "daemon/coordinators/core/request.h"
-#include "daemon/coordinators/groups/coordinator_roster.h"
+#include "daemon/coordinators/groups/members/coordinator_roster.h"
 #include "daemon/core/tenure.h"
 #include "lib/base/log.h"
 #include "lib/base/time/backoff.h"

@@ -1,6 +1,6 @@
 /* Writes the records of groups to __consumer_offsets. */
 #include "daemon/coordinators/groups/coordinator_impl.h"
-#include "daemon/coordinators/groups/offsets_view.h"
+#include "daemon/coordinators/groups/offsets/offsets_view.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -14,7 +14,7 @@
 
 #include "daemon/coordinators/core/queue_record.h"
 #include "daemon/coordinators/core/queue_request.h"
-#include "daemon/coordinators/groups/coordinator_watch.h"
+#include "daemon/coordinators/groups/status/coordinator_watch.h"
 #include "daemon/coordinators/queues/queues.h"
 #include "daemon/core/backend/backend_queues.h"
 #include "lib/base/identity.h"

@@ -1,5 +1,5 @@
 /*
- * The transaction coordinator's side of holds (daemon/coordinators/groups/hold_message.h).
+ * The transaction coordinator's side of holds (daemon/coordinators/groups/offsets/hold_message.h).
  *
  *   ASKING --> HELD --> COMMITTING --> OVER
  *      +---------+---- an error -------^

@@ -19,7 +19,7 @@
 #include "daemon/coordinators/commit/commit.h"
 #include "daemon/coordinators/core/group_record.h"
 #include "daemon/coordinators/groups/coordinator.h"
-#include "daemon/coordinators/groups/hold_message.h"
+#include "daemon/coordinators/groups/offsets/hold_message.h"
 #include "daemon/coordinators/transactions/transactions.h"
 #include "daemon/coordinators/transactions/transactions_kafka.h"
 #include "daemon/coordinators/transactions/transactions_sequence.h"

@@ -13,7 +13,7 @@
 #ifndef TOPICFS_DAEMON_KAFKA_GROUP_JOB_H
 #define TOPICFS_DAEMON_KAFKA_GROUP_JOB_H
 
-#include "daemon/coordinators/groups/coordinator_roster.h"
+#include "daemon/coordinators/groups/members/coordinator_roster.h"
 #include "daemon/core/callers/caller.h"
 #include "daemon/kafka/forward.h"
 #include "daemon/kafka/groups.h"

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_DAEMON_KAFKA_SUMMARY_H
 #define TOPICFS_DAEMON_KAFKA_SUMMARY_H
 
-#include "daemon/coordinators/groups/coordinator_roster.h"
+#include "daemon/coordinators/groups/members/coordinator_roster.h"
 
 /* It borrows from the group. */
 struct summary {

@@ -1,7 +1,7 @@
 /*
  * What groups keep over stops: see tests/fault/sweep_groups.c.
  */
-#include "daemon/coordinators/groups/offsets_view.h"
+#include "daemon/coordinators/groups/offsets/offsets_view.h"
 #include "tests/sim/lib/simworld_impl.h"
 
 #include "daemon/coordinators/groups/coordinator_impl.h"

@@ -1,7 +1,7 @@
 /* Checks that a redrive sends each dead letter exactly once, whenever its brokers fail. */
 #include "tests/sim/rules/simrules.h"
 
-#include "daemon/coordinators/groups/redrive_impl.h"
+#include "daemon/coordinators/groups/letters/redrive_impl.h"
 #include "tests/sim/faults/simfaults.h"
 
 #include <errno.h>
