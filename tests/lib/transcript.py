@@ -8,7 +8,8 @@ with "> " continue it, and the lines after that are its output. The commands of 
 in one bash, so variables, descriptors and background jobs carry over. Other blocks are not run.
 
 The comparison ignores the values in VARYING. A command that only reads is repeated until its output
-matches, because a background job or another broker may still be working.
+matches, because a background job or another broker may still be working. `tail -f` is stopped when
+it has printed as many lines as the page shows.
 
 To put the real output into the pages: REWRITE_PAGES=1 make check-mount CASE=manual_tutorial
 """
@@ -125,6 +126,9 @@ class Shell:
 def run_step(shell, page, typed, shown):
     """Runs one command. Returns the output that belongs on the page."""
     command = typed.replace("\n> ", "\n")
+    if command.startswith("tail -f "):
+        command = (f"{{ head -n {len(shown.splitlines())}; }} < <(exec {command.strip()})\n"
+                   "kill $! 2>/dev/null || :\n")
     deadline = time.monotonic() + SETTLE_S
     while True:
         status, output = shell.run(command)
