@@ -38,7 +38,7 @@ static inline bool net_is_mount(uint32_t node)
 
 /* The advice for a peer or a cluster from which no rolling upgrade works. */
 #define NET_UPGRADE_ADVICE                                                                         \
-	"a rolling upgrade works only from a finalized 0.5.0: upgrade to 0.5.0 and finalize "      \
+	"a rolling upgrade works only from the previous release: upgrade to it and finalize "      \
 	"first, or stop all brokers and mounts and start them with the new release"
 
 /* The largest message: a batch with the largest record, including its key and headers. */

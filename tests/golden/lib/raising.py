@@ -10,7 +10,7 @@ from three import Node
 from lib.releases import STORE
 
 MANUAL = ["--set", "upgrade.finalize=manual"]
-ADVICE = "upgrade to 0.5.0 and finalize first, or stop all brokers"
+ADVICE = "upgrade to it and finalize first, or stop all brokers"
 LINES = "broker=all log.storage.format=lines"
 UNCOMPRESSED = "broker=all compression.type=uncompressed"
 CONFIGURED = ["--set", "compression.type=producer", "--set", "log.storage.format=batches",

@@ -59,7 +59,7 @@ def a_cluster() -> None:
         old = Mount("old", [one.port])
         old.argv[0] = NEWER
         old.start(env=os.environ | {"WIRE_VERSION_10": "1"})
-        assert old.process.wait(60) and "upgrade to 0.5.0 and finalize first" in old.said()
+        assert old.process.wait(60) and "upgrade to it and finalize first" in old.said()
         check_held_back(one)
         assert_errno("EINVAL", one.append, "cluster/control", b"finalize\nelect all\n")
         three.stop()
