@@ -174,9 +174,12 @@ bench-page: ## put the results of the last `make bench` into the manual and the 
 	@tests/bench/page $(B)/bench.json
 
 .PHONY: settings-page
-settings-page: $(B)/tests/mount/settings_page ## regenerate the manual's tables of settings
-	@for page in $$(grep -rlE '^(<!--|\.\\") settings-page' docs); do \
+settings-page: $(B)/tests/mount/settings_page all ## regenerate the tables of settings and man pages
+	@for page in $$(grep -rl '^<!-- settings-page' docs); do \
 		$< <"$$page" >$(B)/page && cp $(B)/page "$$page" || exit; done
+	@for page in docs/*.1; do \
+		packaging/tools/man-page $(B)/topicfs <$$page >$(B)/page && \
+		cp $(B)/page $$page || exit; done
 
 RUN = tests/lib/runner/run --topicfs $(B)/topicfs --keep build/test-logs --verbose
 SUITE = tests/lib/runner/suite --make '$(MAKE)'

@@ -106,26 +106,6 @@ static void print_bucket(void)
 	}
 }
 
-static void print_man(void)
-{
-	struct config_value v;
-	struct config config;
-
-	config_init(&config);
-	puts(".TS\nl l l.\nname\tdefault\tbounds");
-	for (int i = 0; config_at(&config, i, &v); i++) {
-		printf("%s\t", v.setting->name);
-		if (v.has_default)
-			print_value(v.setting, v.num);
-		putchar('\t');
-		print_range(v.setting);
-		putchar('\n');
-	}
-	for (unsigned i = 0; i < BUCKET_SETTING_CNT; i++)
-		printf("%s\t\t%s\n", bucket_setting_table[i].name, bucket_setting_table[i].values);
-	puts("io.refuse\t\ta list\n.TE");
-}
-
 /* A table without rows gets no header either. */
 static void print_version(const char *prefix, const char *name, unsigned since, bool *has_header)
 {
@@ -156,8 +136,6 @@ static bool print_section(const char *line)
 		print_table(topic_settings, TOPIC_SETTING_CNT, strstr(line, "defaults"));
 	if (strstr(line, "settings-page group"))
 		print_table(group_setting_table, GROUP_SETTING_CNT, false);
-	if (strstr(line, "settings-page man"))
-		print_man();
 	if (strstr(line, "settings-page versions")) {
 		bool has_header = false;
 
@@ -174,7 +152,7 @@ int main(void)
 	size_t cap = 0;
 
 	while (getline(&line, &cap, stdin) > 0) {
-		if (is_in_table && strncmp(line, "<!--", 4) != 0 && strncmp(line, ".\\\"", 3) != 0)
+		if (is_in_table && strncmp(line, "<!--", 4) != 0)
 			continue;
 		fputs(line, stdout);
 		is_in_table = print_section(line);

@@ -31,15 +31,19 @@ for command in "" init broker verify dump bench top mount cert rescue; do
 	grep -q '^Usage: topicfs' "$CASE_DIR/help" || fail "$(cat "$CASE_DIR/help")"
 done
 # The pages have every setting, with its default and its bounds as the program has them.
-for page in "docs/reference/configuration.md" "docs/operations/upgrade.md" "docs/topicfs.1"; do
+for page in "docs/reference/configuration.md" "docs/operations/upgrade.md"; do
 	"$BUILD/tests/mount/settings_page" <"$SOURCE/$page" >"$CASE_DIR/page"
+	diff "$SOURCE/$page" "$CASE_DIR/page" || fail "run make settings-page"
+done
+for page in "docs/topicfs.1" "docs/topicfs-http.1"; do
+	"$SOURCE/packaging/tools/man-page" "$TOPICFS" <"$SOURCE/$page" >"$CASE_DIR/page"
 	diff "$SOURCE/$page" "$CASE_DIR/page" || fail "run make settings-page"
 done
 "$TOPICFS" broker --help | sed -En 's/^  ([a-z.]+)=[^ ]*  \[.*\]$/\1/p' >"$CASE_DIR/told"
 [ "$(wc -l <"$CASE_DIR/told")" -gt 20 ] || fail "no settings: $(cat "$CASE_DIR/told")"
 while read -r name; do
 	grep -q "^|.*\`$name\`" "$SOURCE/docs/reference/configuration.md" || fail "no row for $name"
-	grep -q "^$name	" "$SOURCE/docs/topicfs.1" || fail "the man page lacks $name"
+	grep -qF "\\fB$name=" "$SOURCE/docs/topicfs.1" || fail "the man page lacks $name"
 done <"$CASE_DIR/told"
 assert_match '[0-9]' "$("$TOPICFS" --version)" "the version"
 assert_fails "$TOPICFS" nonsense
