@@ -17,15 +17,25 @@ ROUNDS = 4
 CLASS_PATH = "/usr/share/java/gson.jar:."
 VALUE = 'first "job", \\ with ü and "lease":"00"}'
 rnd = random.Random(int(os.environ.get("TOPICFS_SEED") or 1))
-with open(os.environ["SOURCE"] + "/docs/guides/languages.md", encoding="utf-8") as page:
-    SECTIONS = dict(part.split("\n", 1) for part in page.read().split("\n## ")[1:])
+EXAMPLES = Path(os.environ["SOURCE"], "examples/queue")
+FILES = {"bash": "{}.sh", "asyncio": "{}_asyncio.py", "Node.js": "{}.mjs", "Go": "{}.go",
+         "Java": "{}.java", "Rust": "rust/src/bin/{}.rs"}
+
+
+def source_of(language: str, name: str) -> str:
+    """The page has the Python programs, and links to the others."""
+    if language == "Python":
+        page = Path(os.environ["SOURCE"], "docs/guides/languages.md").read_text(encoding="utf-8")
+        return re.findall(r"(?s)```python\n(.*?)```", page)[name == "Worker"]
+    file = FILES[language].format(name if language == "Java" else name.lower())
+    return (EXAMPLES / file).read_text(encoding="utf-8")
 
 
 def build_rust(name: str, code: str) -> list[str]:
     """Builds with Debian's crates. The cases share the compiled crates, but not the programs."""
     Path("src/bin").mkdir(parents=True, exist_ok=True)
     Path(f"src/bin/{name}.rs").write_text(code, encoding="utf-8")
-    Path("Cargo.toml").write_text(re.search(r"```toml\n(.*?)```", SECTIONS["Rust"], re.S)[1])
+    shutil.copy(EXAMPLES / "rust/Cargo.toml", ".")
     target = os.environ["CACHE"] + "/cargo"
     os.makedirs(target, exist_ok=True)
     with open(target + ".lock", "wb") as lock:
@@ -40,8 +50,9 @@ def build_rust(name: str, code: str) -> list[str]:
     return ["./" + name]
 
 
-def build(language: str, name: str, code: str) -> list[str]:
-    """Returns the command that runs a block of the page."""
+def build(language: str, name: str) -> list[str]:
+    """Returns the command that runs the Producer or the Worker."""
+    code = source_of(language, name)
     if language == "Rust":
         return build_rust(name.lower(), code)
     suffix, interpreter = {"bash": ("sh", "bash"), "Python": ("py", "python3"),
@@ -75,9 +86,7 @@ def start(command: list[str]) -> subprocess.Popen:
 
 
 def check(language: str, fault, jobs: int) -> None:
-    blocks = re.findall(r"^```(?!toml)\w+\n(.*?)^```", SECTIONS[language], re.M | re.S)
-    producer, command = (build(language, *pair) for pair in
-                         zip(("Producer", "Worker"), blocks, strict=False))
+    producer, command = build(language, "Producer"), build(language, "Worker")
     wanted = set()
     with open("done", "w", encoding="utf-8"):
         pass

@@ -62,7 +62,7 @@ def make_certificates() -> None:
 
 def tls_proxy(first_port: int, second_port: int):
     """Runs the example with TLS, and yields its port. Only addresses and a directory change."""
-    address, http = reserved_address(), example("nginx", 1)
+    address, http = reserved_address(), (SOURCE / "examples/nginx.conf").read_text()
     for old, new in (("10.0.0.1:8443", f"127.0.0.1:{first_port}"),
                      ("10.0.0.2:8443", f"127.0.0.1:{second_port}"),
                      ("listen 443", "listen " + address),

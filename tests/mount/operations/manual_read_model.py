@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 # flags: slow timeout=120
-# The program in docs/guides/read-model.md neither skips nor repeats a record if it is killed under
-# load, and it stops if records were deleted before it read them.
+# examples/read-model.py neither skips nor repeats a record if it is killed under load,
+# and it stops if records were deleted before it read them.
 import itertools
-import pathlib
 import random
 import sqlite3
 
@@ -11,10 +10,8 @@ from t import *
 
 PARTITIONS = 4
 KILLS = 20
-PAGE = pathlib.Path(os.environ["SOURCE"], "docs/guides/read-model.md").read_text()
 DATABASE = CASE_DIR + "/model.db"
-PROGRAM = (sys.executable, "-c", re.search(r"(?s)```python\n(.*?)```", PAGE)[1],
-           topic("t"), DATABASE)
+PROGRAM = (sys.executable, os.environ["SOURCE"] + "/examples/read-model.py", topic("t"), DATABASE)
 
 rng = random.Random(os.environ.get("TOPICFS_SEED"))
 values = itertools.count()
