@@ -37,8 +37,8 @@ CFLAGS += --coverage -O0
 LDFLAGS += --coverage
 endif
 
-MODULES := $(addprefix lib/,base record protocol quota schema io net) store store/tier \
-	raft/core raft/metadata raft/metalog replication fusefs daemon/coordinators/core \
+MODULES := $(addprefix lib/,base record protocol quota schema disk io net) store store/tier \
+	raft/core raft/metadata raft/metalog replication shared fusefs daemon/coordinators/core \
 	daemon/coordinators daemon programs programs/bucket programs/mirror
 include $(MODULES:%=%/module.mk) packaging/mk/folders.mk
 
@@ -74,8 +74,8 @@ $(FOLDERS:%=$(B)/%.a) $(B)/tests/lib.a: | $(B)/flags
 	$(TOOL_PREFIX)ar rcs $@ $^
 $(foreach f,$(FOLDERS),$(eval $(B)/$(f).a: $(call obj,$(call sources,$(f)))))
 
-$(B)/topicfs: $(B)/daemon/process/main.o $(call archives,daemon)
-	$(call link,daemon)
+$(B)/topicfs: $(B)/programs/cli/main.o $(call archives,programs/cli)
+	$(call link,programs/cli)
 $(B)/topicfs-http: $(B)/programs/http/main.o $(call archives,programs/http)
 	$(call link,programs/http)
 $(B)/topicfs-kafka: $(B)/programs/kafka/main.o $(call archives,programs/kafka)

@@ -2,36 +2,25 @@
 FOLDERS += daemon/config
 daemon/config_SRC := cluster_list.c config.c environment.c options.c options_backup.c \
 	options_broker.c options_directory.c options_thin.c options_work.c version.c
-daemon/config_USES := raft/metadata lib/net/address.h programs/bucket/core/settings.h \
-	programs/bridge/options.h
+daemon/config_USES := raft/metadata lib/net/address.h shared/bucket/settings.h \
+	shared/bridge/options.h
 daemon/config_CHECKS := service_settings
-
-# The interface between the broker and the file layer, and the types that both front ends share.
-FOLDERS += daemon/core/backend
-daemon/core/backend_SRC := view.c view_position.c
-daemon/core/backend_USES := lib/quota lib/record replication/part.h
-daemon/core/backend_CHECKS := test_view consume_seek group_seek
-
-# The processes and users behind requests.
-FOLDERS += daemon/core/callers
-daemon/core/callers_SRC := caller.c labels.c session_process.c
-daemon/core/callers_USES := lib/protocol/thin.h
-daemon/core/callers_CHECKS := group_access mode_checks thin_*
 
 # The broker's interface for the next six modules: shared services, topic table and callbacks.
 FOLDERS += daemon/core
 daemon/core_SRC := host.c host_access.c host_elect.c host_state.c host_topics.c quarantine.c \
 	tenure.c health_list.c
 daemon/core_USES := daemon/core store/store.h lib/protocol/place.h store/tier/bucket.h replication \
-	daemon/config raft/metalog raft/metadata lib/net/net.h lib/quota lib/record/base64.h
+	daemon/config raft/metalog raft/metadata lib/net/net.h lib/quota lib/record/base64.h \
+	shared/backend shared/callers
 daemon/core_CHECKS := transaction_shards health_* mode_checks
 
 # The broker's side of users, ACLs and quotas.
 FOLDERS += daemon/access
 daemon/access_SRC := access_file.c accounts.c acl_file.c audit_writer.c mount_commands.c \
 	quota_file.c user_draft.c user_file.c user_text.c
-daemon/access_USES := raft/metadata daemon/core daemon/coordinators/transactions \
-	lib/net/digest.h replication/read/part_cursor.h
+daemon/access_USES := raft/metadata daemon/core daemon/coordinators/transactions lib/net/digest.h \
+	replication/read/part_cursor.h shared/backend
 daemon/access_CHECKS := audit users_file
 
 # Tiered storage: uploads, eviction, retention and the deletion of objects.
@@ -56,9 +45,9 @@ daemon/mirrors_SRC := stage_peer_groups.c \
 	mirror_settings.c mirrors.c pull.c pull_import.c pull_state.c registry.c run.c \
 	stage_ends.c stage_offsets.c stage_schemas.c stage_topics.c steward.c survey.c \
 	survey_codec.c mirror_health.c
-daemon/mirrors_USES := lib/record lib/protocol raft/metadata replication \
-	programs/mirror/core daemon/core daemon/access daemon/coordinators/groups daemon/tiering \
-	daemon/coordinators/transactions
+daemon/mirrors_USES := lib/record lib/protocol raft/metadata replication shared/mirror daemon/core \
+	daemon/access daemon/coordinators/groups daemon/tiering daemon/coordinators/transactions \
+	shared/backend
 daemon/mirrors_CHECKS := mirrors mirror_offsets mirror_access mirror_commands mirror_copy \
 	mirror_schemas mirror_unfinished
 
@@ -74,7 +63,7 @@ daemon/cluster_SRC := cluster.c cluster_addresses.c cluster_bootstrap.c \
 daemon/cluster_USES := daemon/config/version.h raft/metadata/versions lib/protocol store lib/net \
 	raft/core raft/metadata replication fusefs raft/metalog daemon/core \
 	daemon/coordinators/groups daemon/coordinators/producers daemon/coordinators/transactions \
-	daemon/access lib/record
+	daemon/access lib/record lib/disk shared/backend
 daemon/cluster_CHECKS := probation_rules cluster_relay cluster known cluster_prepare_stop \
 	streaming transaction_rules mount_restricted replica_rules address_rules key_erasure_rules
 
@@ -90,8 +79,8 @@ daemon/kafka_SRC := connection.c describe.c describe_quorum.c fetch.c \
 	transact_producers.c
 daemon/kafka_USES := lib/record lib/protocol daemon/coordinators/core raft/metadata raft/core \
 	replication raft/metalog daemon/core daemon/coordinators/groups \
-	daemon/coordinators/transactions store/tier/extent.h daemon/access programs/mirror/core \
-	daemon/mirrors/mirrors.h lib/quota
+	daemon/coordinators/transactions store/tier/extent.h daemon/access shared/mirror \
+	daemon/mirrors/mirrors.h lib/quota shared/backend shared/callers
 daemon/kafka_CHECKS := kafka_topics kafka_sessions acl_copies epoch_rules \
 	transaction_rules acl_table exactly_once kafka_cache_deposed kafka_members kafka_once \
 	kafka_summaries quota_kafka slow_disk kafka_delayed_commit
@@ -127,14 +116,14 @@ daemon/report_CHECKS := gateway_* health_*
 # The schema registry: subjects, their compiled schemas, and values in those schemas.
 FOLDERS += daemon/registry
 daemon/registry_SRC := schema_cache.c schemas.c schemas_config.c schemas_register.c values.c
-daemon/registry_USES := lib/record lib/schema raft/metadata daemon/core
+daemon/registry_USES := lib/record lib/schema raft/metadata daemon/core shared/backend
 daemon/registry_CHECKS := schema_*
 
 # The trash, which keeps deleted topics and groups until they are restored, purged or evicted.
 FOLDERS += daemon/trash
 daemon/trash_SRC := erasure.c trash.c trash_plan.c
 daemon/trash_USES := daemon/coordinators/groups daemon/coordinators/producers lib/net/net.h \
-	lib/quota lib/record store raft/metadata replication daemon/core
+	lib/quota lib/record store raft/metadata replication daemon/core shared/backend
 daemon/trash_CHECKS := expiry_rules trash_* mixed
 
 # Assembles the modules; topics, cluster/control and metrics.
@@ -148,9 +137,9 @@ daemon/broker_SRC := broker.c broker_bucket.c broker_health.c broker_host.c brok
 daemon/broker_USES := daemon/registry daemon/trash lib/quota daemon/report lib/record lib/protocol \
 	store lib/net raft/metadata lib/schema replication fusefs daemon/config raft/metalog \
 	daemon/core daemon/coordinators/groups daemon/coordinators/producers \
-	daemon/coordinators/transactions programs/bucket/client daemon/cluster daemon/kafka \
-	daemon/tiering store/tier daemon/access daemon/coordinators/queues daemon/mirrors \
-	raft/metadata/versions
+	daemon/coordinators/transactions daemon/bucket daemon/cluster daemon/kafka daemon/tiering \
+	store/tier daemon/access daemon/coordinators/queues daemon/mirrors raft/metadata/versions \
+	shared/backend shared/callers
 daemon/broker_CHECKS := mixed control_create group_access group_watched kafka_stop_order \
 	expiry_rules cluster_shared_settings transaction_rules key_erasure_rules key_erase
 
@@ -159,18 +148,35 @@ FOLDERS += daemon/tiering/backup
 daemon/tiering/backup_SRC := backup.c backup_claim.c backup_history.c backup_remove.c \
 	backup_scan.c restore.c restore_groups.c restore_log.c restore_producers.c verify_bucket.c
 daemon/tiering/backup_USES := store store/tier lib/io daemon/coordinators/core raft/metadata \
-	programs/bucket/client daemon/config raft/metalog daemon/coordinators/producers
+	daemon/bucket daemon/config raft/metalog daemon/coordinators/producers
 daemon/tiering/backup_CHECKS := tier_restore backup_* tier_restore_histories \
 	tier_restore_producers
 
-# The process: main, the event loop and the supervisor.
+# Implements tier/bucket.h by passing requests to topicfs-bucket.
+FOLDERS += daemon/bucket
+daemon/bucket_SRC := client.c process.c
+daemon/bucket_USES := store/tier/bucket.h shared/bucket lib/io/beside.h lib/io/priority.h \
+	lib/io/thread.h lib/io/transfer.h
+daemon/bucket_LIBS := -lpthread
+daemon/bucket_CHECKS := bucket_*
+
+# verify, dump and rescue: tools for a stopped data directory.
+FOLDERS += daemon/offline
+daemon/offline_SRC := dump.c dump_access.c dump_batch.c offline.c rescue.c standalone.c verify.c \
+	verify_files.c verify_segment.c walk.c
+daemon/offline_USES := lib/record store lib/io raft/metadata daemon/config raft/metalog \
+	daemon/tiering/backup daemon/coordinators/producers daemon/coordinators/transactions \
+	lib/disk
+daemon/offline_CHECKS := test_verify dump_records verify_flips
+
+# The process: the event loop and the supervisor.
 FOLDERS += daemon/process
-daemon/process_SRC := covered.c gateway_process.c listener.c loop.c mirror_process.c mount.c \
-	notifier.c notify.c paths.c polling.c round.c sent_files.c supervisor.c io_threads.c \
-	output_job.c signals.c thin_mount.c wake_set.c
-daemon/process_USES := lib/quota lib/protocol lib/io programs/bucket/client lib/net fusefs daemon \
-	programs/client replication/read/part_cursor.h programs/mirror/core programs/bridge \
-	programs/cli programs/offline raft/metalog/quorum.h
+daemon/process_SRC := covered.c gateway.c gateway_process.c io_threads.c listener.c loop.c \
+	mirror_process.c mount.c notifier.c notify.c output_job.c paths.c polling.c round.c \
+	sent_files.c signals.c supervisor.c thin_mount.c wake_set.c
+daemon/process_USES := lib/quota lib/protocol lib/io daemon/bucket lib/net fusefs daemon \
+	shared/client replication/read/part_cursor.h shared/mirror shared/bridge \
+	raft/metalog/quorum.h
 daemon/process_CHECKS := service_stop relay_replays cluster_slow_disk data_made mixed \
 	service_stopped
 

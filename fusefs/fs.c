@@ -1,5 +1,3 @@
-#include "daemon/core/backend/backend_topics.h"
-#include "daemon/core/callers/caller.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -7,6 +5,8 @@
 #include "fusefs/session.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/rdwr.h"
+#include "shared/backend/backend_topics.h"
+#include "shared/callers/caller.h"
 
 #include "fusefs/file_memory.h"
 #include "fusefs/transactions/transaction_guard.h"

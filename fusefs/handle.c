@@ -1,5 +1,3 @@
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/kernel/inode_size.h"
@@ -7,6 +5,8 @@
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/write/rdwr.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 #include <fcntl.h>

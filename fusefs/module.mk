@@ -1,7 +1,6 @@
 # What every folder of the file layer may include.
 fusefs_BELOW := lib/record replication/part.h replication/append/partition.h \
-	replication/append/record_check.h replication/part_latency.h daemon/core/backend \
-	daemon/core/callers
+	replication/append/record_check.h replication/part_latency.h shared/backend shared/callers
 
 # Requests, names, open files and parked requests.
 FOLDERS += fusefs

@@ -13,11 +13,11 @@
 #ifndef TOPICFS_FUSEFS_NODE_H
 #define TOPICFS_FUSEFS_NODE_H
 
-#include "daemon/core/backend/backend.h"
-#include "daemon/core/backend/backend_links.h"
-#include "daemon/core/backend/view.h"
 #include "fusefs/keys/key_dir.h"
 #include "fusefs/read/reader_state.h"
+#include "shared/backend/backend.h"
+#include "shared/backend/backend_links.h"
+#include "shared/backend/view.h"
 
 struct fs;
 struct fs_req;

@@ -1,13 +1,13 @@
 /*
  * Decides whether each kind of file can be opened for reading and for writing.
  */
-#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/keys/key_writer.h"
 #include "fusefs/trash.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/schema_file.h"
+#include "shared/backend/backend_groups.h"
 
 #include <fcntl.h>
 

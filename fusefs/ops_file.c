@@ -1,7 +1,6 @@
 /*
  * Open files: open, read, write, flush, fsync, release, poll, lseek and locks.
  */
-#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
@@ -31,6 +30,7 @@
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/rdwr.h"
 #include "lib/protocol/files.h"
+#include "shared/backend/backend_groups.h"
 
 #include "lib/base/hash.h"
 #include "lib/base/log.h"

@@ -1,9 +1,6 @@
 /*
  * Names: look-up, attributes, directories, and everything that would make, rename or remove one.
  */
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_schemas.h"
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
@@ -29,6 +26,9 @@
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"
 #include "lib/protocol/group_list.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_schemas.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 #include <fcntl.h>

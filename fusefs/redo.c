@@ -4,11 +4,11 @@
  * gets another attempt when the token completes. No operation therefore needs a way to resume in
  * the middle.
  */
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/fs.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/keys/key_writer.h"
 #include "fusefs/restart/relay.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 

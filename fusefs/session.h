@@ -6,7 +6,7 @@
 #ifndef TOPICFS_FUSEFS_SESSION_H
 #define TOPICFS_FUSEFS_SESSION_H
 
-#include "daemon/core/callers/session_process.h"
+#include "shared/callers/session_process.h"
 
 #include <stddef.h>
 #include <stdint.h>

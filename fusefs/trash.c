@@ -1,8 +1,8 @@
 #include "fusefs/trash.h"
 
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"
+#include "shared/backend/backend_topics.h"
 
 #include <stdio.h>
 

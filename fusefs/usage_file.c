@@ -5,8 +5,8 @@
  * connection of that user. The gateway writes the name of a byte rate before it starts a request.
  * The write fails with EDQUOT if the client must retry later, and a read then returns the seconds.
  */
-#include "daemon/core/backend/backend_access.h"
 #include "fusefs/file_ops.h"
+#include "shared/backend/backend_access.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,28 +1,9 @@
-# How gateways and commands use the broker's files through its socket.
-FOLDERS += programs/client
-programs/client_SRC := getent.c budget.c cgroup.c liveness.c mux.c reporter.c \
-	connect.c endpoint.c listeners.c local_peer.c mount.c tunnel.c \
-	mount_socket.c program.c refusal.c secret_file.c shares.c text.c usage.c user.c
-programs/client_USES := lib/record lib/protocol lib/quota lib/io/thread.h lib/io/transfer.h \
-	lib/io/bundle.h lib/net/address.h
-programs/client_TESTS := test_cgroup.c test_refusal.c test_text.c
-programs/client_CHECKS := http_publish kafka_topics gateway_hung_broker shares_connections \
-	gateway_mount_*
-
-# A thin client's connection to the HTTP gateways. It loads libcurl at run time.
-FOLDERS += programs/bridge
-programs/bridge_SRC := bridge.c dial.c libcurl.c login.c transport.c url.c
-programs/bridge_USES := lib/protocol lib/record lib/net programs/client lib/io/bundle.h \
-	lib/io/thread.h
-programs/bridge_LIBS := -lssl -lcrypto -lpthread
-programs/bridge_CHECKS := thin_*
-
 # TLS connections and logins. The certificates and tokens are reloaded when their files change.
 FOLDERS += programs/security
 programs/security_SRC := backoff.c certificate.c client_ca.c directory.c jwt.c link.c logins.c \
 	name_map.c policy.c principal.c provider.c rewrite.c scram.c secrets.c \
 	verifiers.c
-programs/security_USES := lib/record programs/client raft/metadata/access raft/metadata/catalog.h \
+programs/security_USES := lib/record shared/client raft/metadata/access raft/metadata/catalog.h \
 	lib/protocol/place.h lib/net/cert_file.h lib/io/bundle.h lib/io/thread.h
 programs/security_LIBS := -lgnutls -ljose -ljansson -lcurl -lpthread
 programs/security_TESTS := test_backoff.c test_scram.c
@@ -31,7 +12,7 @@ programs/security_CHECKS := users_logins oidc_*
 # The filter language of topicfs-http.
 FOLDERS += programs/http/filter
 programs/http/filter_SRC := filter_match.c filter_parse.c
-programs/http/filter_USES := programs/client programs/http/limits.h lib/record/json_scan.h \
+programs/http/filter_USES := shared/client programs/http/limits.h lib/record/json_scan.h \
 	lib/schema/decimal.h
 programs/http/filter_CHECKS := http_filter*
 
@@ -45,10 +26,9 @@ programs/http_SRC := asset.c message.c route.c admin/cluster.c admin/operations.
 	groups/redrive.c publish/append.c publish/lane.c publish/producer.c publish/publish.c \
 	publish/repeat.c server/admission.c server/conns.c server/encoding.c server/files.c \
 	server/guard.c server/once.c server/server.c server/upgrade.c server/wire.c
-programs/http_USES := lib/record programs/client programs/security programs/http/filter \
-	lib/net/address.h lib/io/thread.h \
-	lib/io/bundle.h raft/metadata/topic_config.h programs/mirror/core/link_settings.h \
-	lib/protocol
+programs/http_USES := lib/record shared/client programs/security programs/http/filter \
+	lib/net/address.h lib/io/thread.h lib/io/bundle.h raft/metadata/topic_config.h \
+	shared/mirror/link_settings.h lib/protocol
 programs/http_LIBS := -lmicrohttpd -lz -lpthread
 # Compiled into asset.o.
 http_ASSETS := openapi.json console/api.js console/broker.js console/browse.js \
@@ -71,20 +51,20 @@ programs/http_CHECKS := http_publish http_users console_groups console_records h
 FOLDERS += programs/http/registry
 programs/http/registry_SRC := registry.c registry_change.c registry_config.c \
 	registry_sent.c
-programs/http/registry_USES := lib/record programs/client programs/http
+programs/http/registry_USES := lib/record shared/client programs/http
 programs/http/registry_CHECKS := schemas_*
 
 # Its endpoints for users, ACLs and quotas.
 FOLDERS += programs/http/access
 programs/http/access_SRC := acl_calls.c quota_calls.c sign_in.c table.c user_calls.c
-programs/http/access_USES := lib/record programs/client programs/security programs/http \
+programs/http/access_USES := lib/record shared/client programs/security programs/http \
 	raft/metadata/access
 programs/http/access_CHECKS := access_http
 
 # Its endpoints for links.
 FOLDERS += programs/http/links
 programs/http/links_SRC := link_calls.c link_command.c link_status.c
-programs/http/links_USES := programs/client programs/http
+programs/http/links_USES := shared/client programs/http
 programs/http/links_CHECKS := http_links
 
 # The frames that topicfs-kafka relays to the broker, and the conversion of their batches.
@@ -98,28 +78,19 @@ programs/kafka/relay_CHECKS := kafka_summaries
 FOLDERS += programs/kafka
 programs/kafka_SRC := account.c call.c conn.c conns.c login.c loop.c nodes.c route.c server.c \
 	sessions.c uplink.c workers.c
-programs/kafka_USES := lib/record lib/protocol lib/quota programs/client programs/security \
+programs/kafka_USES := lib/record lib/protocol lib/quota shared/client programs/security \
 	programs/kafka lib/io/bundle.h lib/net/address.h
 programs/kafka_LIBS := -lpthread
 programs/kafka_TESTS := test_workers.c
 programs/kafka_CHECKS := kafka_share_users kafka_users kafka_delayed_commit
 
-# verify, dump and rescue: tools for a stopped data directory.
-FOLDERS += programs/offline
-programs/offline_SRC := dump.c dump_access.c dump_batch.c offline.c rescue.c standalone.c verify.c \
-	verify_files.c verify_segment.c walk.c
-programs/offline_USES := lib/record store lib/io raft/metadata daemon/config raft/metalog \
-	daemon/tiering/backup daemon/coordinators/producers daemon/coordinators/transactions
-programs/offline_CHECKS := test_verify dump_records verify_flips
-
-# Small subcommands: top, bench, cert, reload and starting a gateway.
+# topicfs: its main(), and small subcommands such as top, bench, cert and reload.
 FOLDERS += programs/cli
-programs/cli_SRC := bench.c cert.c child.c file.c gateway.c outage.c pipe.c pipe_command.c \
-	backup.c find_mount.c health.c init.c init_files.c init_hosts.c reach.c terminal.c \
-	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reload.c retry.c sandbox.c \
-	sandbox_keeper.c top.c top_stats.c work.c work_commit.c \
-	work_job.c work_queue.c work_run.c child_errors.c batch.c once.c
-programs/cli_USES := lib/record lib/protocol lib/io/beside.h lib/net daemon/config \
-	programs/client daemon/process/paths.h daemon/process/supervisor.h fusefs/session.h \
-	programs/bridge
+programs/cli_SRC := backup.c batch.c bench.c cert.c child.c child_errors.c file.c find_mount.c \
+	health.c init.c init_files.c init_hosts.c once.c outage.c pipe.c pipe_command.c \
+	pipe_commit.c pipe_input.c pipe_setup.c prepare_stop.c reach.c reload.c retry.c sandbox.c \
+	sandbox_keeper.c terminal.c top.c top_stats.c work.c work_commit.c work_job.c work_queue.c \
+	work_run.c
+programs/cli_USES := lib/record lib/protocol lib/io/beside.h lib/net daemon/config shared/client \
+	daemon/process fusefs/session.h shared/bridge lib/io/bundle.h
 programs/cli_CHECKS := queue_late_accept work_once pipe_filters init_input

@@ -1,9 +1,3 @@
-# The disk interface, and an in-memory overlay of it.
-FOLDERS += store/disk
-PURE += store/disk
-store/disk_SRC := disk.c overlay.c spool.c
-store/disk_CHECKS := verify_use
-
 # One partition's log: segments, indexes, compaction and compression.
 FOLDERS += store/log
 PURE += store/log
@@ -13,7 +7,7 @@ store/log_SRC := clean.c cleaner.c copy_mark.c damage.c debt.c index.c marker.c 
 	segment.c segment_pack.c segment_sent.c segment_write.c start_mark.c keys/key_build.c \
 	keys/key_file.c keys/key_index.c keys/key_merge.c keys/key_record.c keys/key_run.c \
 	keys/key_sort.c keys/key_table.c keys/key_upkeep.c keys/key_writer.c keys/plog_keys.c
-store/log_USES := lib/record store/disk
+store/log_USES := lib/record lib/disk
 store/log_LIBS := -lzstd
 store/log_CHECKS := data_files test_clean test_plog test_plog_compressed test_skips \
 	test_clean_damage test_plog_damage sweep_store sweep_clean test_cleaning test_index \
@@ -39,7 +33,7 @@ store_SRC := events.c files.c part_table.c saving.c snapshot.c store.c texts.c j
 	journal/journal.c journal/journaling.c journal/spooling.c journal/stall.c journal/sync.c \
 	recovery/kept.c recovery/opening.c recovery/recovery.c recovery/recovery_debts.c \
 	recovery/recovery_dirs.c recovery/recovery_replay.c recovery/settle.c recovery/unopened.c
-store_USES := lib/record store/disk store/log store/replica
+store_USES := lib/record lib/disk store/log store/replica
 store_TESTS := test_read_cache.c test_checkpoint.c test_clean.c test_clean_damage.c \
 	test_cleaning.c test_copy.c test_cut.c test_debt.c test_helpers.c test_index.c \
 	test_journal.c test_many.c test_marker.c test_opening.c test_owed.c test_pack.c \

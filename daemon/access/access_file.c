@@ -1,9 +1,9 @@
 #include "daemon/access/access_file.h"
 #include "daemon/access/quota_file.h"
-#include "daemon/core/backend/backend_lines.h"
 #include "lib/base/line_start.h"
 #include "lib/base/revision.h"
 #include "lib/base/word_parse.h"
+#include "shared/backend/backend_lines.h"
 
 #include "lib/base/anonymous.h"
 #include "raft/metadata/access/users.h"

@@ -3,9 +3,9 @@
 #define TOPICFS_DAEMON_ACCESS_ACCESS_FILE_H
 
 #include "daemon/access/accounts.h"
-#include "daemon/core/backend/backend_access.h"
 #include "daemon/core/host.h"
 #include "raft/metadata/access/access.h"
+#include "shared/backend/backend_access.h"
 
 /* The longest command. It bounds the time for which applying it occupies the broker. */
 #define ACCESS_COMMAND_MAX (4U * 1024U * 1024U)

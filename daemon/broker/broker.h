@@ -15,13 +15,6 @@
 #include "daemon/broker/setting_log.h"
 #include "daemon/broker/shared_settings.h"
 #include "daemon/config/commands.h"
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_links.h"
-#include "daemon/core/backend/backend_producers.h"
-#include "daemon/core/backend/backend_queues.h"
-#include "daemon/core/backend/backend_schemas.h"
-#include "daemon/core/backend/backend_topics.h"
-#include "daemon/core/backend/backend_transactions.h"
 #include "daemon/core/host.h"
 #include "daemon/kafka/front.h"
 #include "daemon/registry/values.h"
@@ -30,6 +23,13 @@
 #include "fusefs/fs.h"
 #include "lib/protocol/stream.h"
 #include "replication/parts.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_links.h"
+#include "shared/backend/backend_producers.h"
+#include "shared/backend/backend_queues.h"
+#include "shared/backend/backend_schemas.h"
+#include "shared/backend/backend_topics.h"
+#include "shared/backend/backend_transactions.h"
 
 struct broker_health;
 struct follower;

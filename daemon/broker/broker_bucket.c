@@ -3,7 +3,7 @@
  * broker must start and accept appends while the store is down.
  */
 #include "daemon/broker/broker.h"
-#include "programs/bucket/client/client.h"
+#include "daemon/bucket/client.h"
 #include "store/tier/key.h"
 #include "store/tier/signs.h"
 #include "store/tier/snapshot.h"

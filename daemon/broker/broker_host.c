@@ -7,11 +7,11 @@
 #include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/groups/offsets/hold_message.h"
 #include "daemon/coordinators/transactions/transactions.h"
-#include "daemon/core/callers/caller.h"
 #include "daemon/mirrors/mirrors.h"
 #include "daemon/registry/schemas.h"
 #include "fusefs/forward/guest.h"
 #include "lib/net/net.h"
+#include "shared/callers/caller.h"
 
 static int propose(struct host *host, struct metadata_cmd *cmd, struct completion *token,
 		   struct be_why *why)

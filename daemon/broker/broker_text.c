@@ -7,12 +7,12 @@
 #include "daemon/cluster/cluster_stop.h"
 #include "daemon/cluster/wire.h"
 #include "daemon/config/version.h"
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_lines.h"
 #include "daemon/registry/schemas.h"
 #include "daemon/tiering/tiering.h"
 #include "lib/record/json_text.h"
 #include "replication/replica/part_replica.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_lines.h"
 
 #include "lib/base/name.h"
 

@@ -2,9 +2,9 @@
  * Turns the mount's requests to create, delete and change a topic into metadata commands.
  */
 #include "daemon/broker/broker.h"
-#include "daemon/core/backend/backend_lines.h"
 #include "lib/base/revision.h"
 #include "raft/metadata/setting_start.h"
+#include "shared/backend/backend_lines.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -7,10 +7,10 @@
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/cluster_stop.h"
 #include "daemon/coordinators/transactions/transactions.h"
-#include "daemon/core/backend/backend_lines.h"
 #include "daemon/tiering/tiering.h"
 #include "fusefs/restart/relay.h"
 #include "lib/base/word_parse.h"
+#include "shared/backend/backend_lines.h"
 
 #include "lib/base/log.h"
 #include "lib/base/name.h"

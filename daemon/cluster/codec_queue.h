@@ -6,8 +6,8 @@
 #ifndef TOPICFS_DAEMON_CODEC_QUEUE_H
 #define TOPICFS_DAEMON_CODEC_QUEUE_H
 
+#include "lib/disk/disk.h"
 #include "lib/record/codec.h"
-#include "store/disk/disk.h"
 
 #define CODEC_QUEUE_OWNER 5U /* disk_req.owner */
 /* The jobs in progress. This bounds the memory for codecs and for decompressed messages. */

@@ -10,7 +10,6 @@
 #ifndef TOPICFS_DAEMON_WIRE_H
 #define TOPICFS_DAEMON_WIRE_H
 
-#include "daemon/core/backend/backend.h"
 #include "daemon/core/forwarded.h"
 #include "lib/base/buf.h"
 #include "raft/core/raft.h"
@@ -18,6 +17,7 @@
 #include "replication/core/replica.h"
 #include "replication/core/senders.h"
 #include "replication/remote/part_remote_serve.h"
+#include "shared/backend/backend.h"
 
 enum wire_kind {
 	WIRE_STATE = 1, /* to a newly connected peer: the bootstrap state and the release */

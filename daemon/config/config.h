@@ -8,8 +8,8 @@
 #ifndef TOPICFS_DAEMON_CONFIG_H
 #define TOPICFS_DAEMON_CONFIG_H
 
-#include "programs/bucket/core/settings.h"
 #include "raft/metadata/broker_overrides.h"
+#include "shared/bucket/settings.h"
 
 /* Bits of config.io_refuse: what is treated as if the kernel refused it. */
 enum config_refuse {

@@ -1,7 +1,7 @@
 #include "daemon/config/environment.h"
 
 #include "lib/base/word_parse.h"
-#include "programs/bridge/options.h"
+#include "shared/bridge/options.h"
 
 #include <ctype.h>
 #include <stdlib.h>

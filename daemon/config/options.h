@@ -7,7 +7,7 @@
 #include "daemon/config/cluster_list.h"
 #include "daemon/config/config.h"
 #include "lib/base/log.h"
-#include "programs/bridge/options.h"
+#include "shared/bridge/options.h"
 
 #include <stdio.h>
 

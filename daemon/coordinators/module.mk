@@ -25,7 +25,7 @@ daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator
 daemon/coordinators/groups_USES := daemon/coordinators/commit lib/record daemon/coordinators/core \
 	raft/metadata replication/part.h replication/read/part_cursor.h \
 	replication/append/part_import.h replication/append/record_check.h daemon/core \
-	lib/protocol
+	lib/protocol shared/backend shared/callers
 daemon/coordinators/groups_CHECKS := commit_rules sweep_groups damage_groups resumed_members \
 	group_users kafka_commit_order members acl_copies cluster group_access group_grown \
 	group_join group_letters group_letters_refused group_reset group_seek_many group_streams \
@@ -38,7 +38,8 @@ FOLDERS += daemon/coordinators/queues
 daemon/coordinators/queues_SRC := queues.c queues_ack.c queues_feed.c queues_log.c queues_mounts.c \
 	queues_backlog.c queues_problems.c queues_roaming.c queues_scan.c queues_text.c \
 	queues_worker.c
-daemon/coordinators/queues_USES := $(daemon/coordinators/groups_USES) daemon/coordinators/groups
+daemon/coordinators/queues_USES := $(daemon/coordinators/groups_USES) daemon/coordinators/groups \
+	shared/backend
 daemon/coordinators/queues_CHECKS := queue_rules queue_workers queue_retention queue_store_down \
 	mixed queue_access queue_ack queue_hand_over queue_lost_end queue_mode queue_turns \
 	resumed_members skip_rules thin_sessions
@@ -49,7 +50,7 @@ daemon/coordinators/producers_SRC := producer.c producer_start.c producers.c pro
 	producers_failover.c producers_import.c producers_json.c producers_log.c producers_owner.c \
 	producers_receipts.c producers_refused.c producers_shards.c producers_tail.c
 daemon/coordinators/producers_USES := daemon/coordinators/commit lib/record raft/metadata \
-	replication daemon/core
+	replication daemon/core shared/backend
 daemon/coordinators/producers_CHECKS := producer_kept cluster_producers fsync_rules \
 	producer_shards transaction_rules
 
@@ -64,7 +65,7 @@ daemon/coordinators/transactions_SRC := transactions_drain.c \
 	transactions_shards.c transactions_switch.c transactions_verify.c
 daemon/coordinators/transactions_USES := daemon/coordinators/commit lib/record \
 	daemon/coordinators/core replication daemon/core daemon/coordinators/groups \
-	daemon/coordinators/producers store
+	daemon/coordinators/producers store shared/backend
 daemon/coordinators/transactions_CHECKS := transaction_rules kafka_transaction_corrupt \
 	commit_rules transaction_shards kafka_fenced kafka_transaction_epochs kafka_delayed_commit \
 	test_transactions acl_table exactly_once kafka_transactions mirror_reverse round_budget \

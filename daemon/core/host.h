@@ -7,9 +7,6 @@
 #define TOPICFS_DAEMON_HOST_H
 
 #include "daemon/config/options.h"
-#include "daemon/core/backend/backend_access.h"
-#include "daemon/core/backend/backend_topics.h"
-#include "daemon/core/callers/session_process.h"
 #include "daemon/core/quarantine.h"
 #include "lib/base/acl.h"
 #include "lib/base/id_scope.h"
@@ -21,6 +18,9 @@
 #include "lib/quota/memory.h"
 #include "raft/metalog/metalog.h"
 #include "replication/part.h"
+#include "shared/backend/backend_access.h"
+#include "shared/backend/backend_topics.h"
+#include "shared/callers/session_process.h"
 #include "store/store.h"
 #include "store/tier/bucket.h"
 

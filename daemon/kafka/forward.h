@@ -22,8 +22,8 @@
 #define TOPICFS_DAEMON_KAFKA_FORWARD_H
 
 #include "daemon/coordinators/transactions/transactions_kafka.h"
-#include "daemon/core/backend/backend_groups.h"
 #include "daemon/core/forwarded.h"
+#include "shared/backend/backend_groups.h"
 
 struct kafka_front;
 struct request;

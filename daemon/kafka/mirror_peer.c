@@ -1,10 +1,10 @@
-/* Serves the private request of another topicfs cluster's link; see programs/mirror/core/peer.h. */
+/* Serves the private request of another topicfs cluster's link; see shared/mirror/peer.h. */
 #include "daemon/kafka/handlers.h"
 
 #include "daemon/mirrors/mirrors.h"
-#include "programs/mirror/core/mirror_message.h"
-#include "programs/mirror/core/peer.h"
 #include "raft/metadata/access/copies.h"
+#include "shared/mirror/mirror_message.h"
+#include "shared/mirror/peer.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /*
  * The connection to a link's topicfs-mirror process: its start and restart, flow control, and
- * queries. programs/mirror/core/mirror_message.h has the messages.
+ * queries. shared/mirror/mirror_message.h has the messages.
  */
 #ifndef TOPICFS_DAEMON_MIRROR_CHANNEL_H
 #define TOPICFS_DAEMON_MIRROR_CHANNEL_H
@@ -8,7 +8,7 @@
 #include "lib/base/cert_list.h"
 #include "lib/base/list.h"
 #include "lib/base/sentence.h"
-#include "programs/mirror/core/mirror_message.h"
+#include "shared/mirror/mirror_message.h"
 
 struct link;
 

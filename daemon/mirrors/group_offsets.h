@@ -2,7 +2,7 @@
  * Carries a group's offsets from the steward to the group's coordinator. A request is idempotent,
  * and the steward repeats it until the coordinator has synced the offsets.
  *
- * Its data is a list of rows (programs/mirror/core/mirror_message.h). The first has the group ID as
+ * Its data is a list of rows (shared/mirror/mirror_message.h). The first has the group ID as
  * its key, in num[0] 1 for a queue, in num[1] the link, and for a new group in num[2] its owner and
  * (above bit 32) its group, and in num[3] its mode. Each other has a local topic ID, a partition,
  * the offset in num[0], in num[1] 1 if that is past the source's end, and the metadata as its text.

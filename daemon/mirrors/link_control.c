@@ -1,11 +1,11 @@
 /* Parses a write to a link's control file, and proposes its command. */
 #include "daemon/mirrors/link_request.h"
 
-#include "daemon/core/backend/backend_lines.h"
 #include "lib/base/line_start.h"
 #include "lib/base/name.h"
 #include "lib/base/sort.h"
 #include "lib/base/word_parse.h"
+#include "shared/backend/backend_lines.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* The table through which the mount uses links. */
 #include "daemon/mirrors/link_request.h"
 
-#include "daemon/core/backend/backend_lines.h"
 #include "lib/base/anonymous.h"
 #include "lib/base/revision.h"
 #include "raft/metadata/setting_start.h"
+#include "shared/backend/backend_lines.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -9,9 +9,9 @@
 #ifndef TOPICFS_DAEMON_MIRRORS_H
 #define TOPICFS_DAEMON_MIRRORS_H
 
-#include "daemon/core/backend/backend_links.h"
 #include "daemon/core/forwarded.h"
 #include "daemon/core/host.h"
+#include "shared/backend/backend_links.h"
 
 /* Starts topicfs-mirror, and moves the bytes of its socket without blocking. */
 struct mirror_transport {

@@ -5,8 +5,8 @@
 #include "daemon/mirrors/channel.h"
 #include "daemon/mirrors/mirrors.h"
 #include "lib/base/time/backoff.h"
-#include "programs/mirror/core/link_settings.h"
-#include "programs/mirror/core/name_filter.h"
+#include "shared/mirror/link_settings.h"
+#include "shared/mirror/name_filter.h"
 
 /* The states of a partition in `status`. */
 enum mirror_status {

@@ -2,10 +2,10 @@
 #ifndef TOPICFS_DAEMON_MIRROR_REGISTRY_H
 #define TOPICFS_DAEMON_MIRROR_REGISTRY_H
 
-#include "daemon/core/backend/backend_schemas.h"
 #include "lib/record/json_tree.h"
-#include "programs/mirror/core/mirror_message.h"
 #include "raft/metadata/metadata_cmd.h"
+#include "shared/backend/backend_schemas.h"
+#include "shared/mirror/mirror_message.h"
 
 /* A version of a subject. It starts zeroed, can be reused, and borrows the response. */
 struct registry_version {

@@ -10,7 +10,7 @@
 #define TOPICFS_DAEMON_MIRROR_RUN_H
 
 #include "daemon/mirrors/survey.h"
-#include "programs/mirror/core/peer.h"
+#include "shared/mirror/peer.h"
 
 struct run;
 

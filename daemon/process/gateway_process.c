@@ -1,9 +1,9 @@
 #include "daemon/process/gateway_process.h"
 
 #include "daemon/config/commands.h"
-#include "programs/client/listeners.h"
-#include "programs/client/secret_file.h"
-#include "programs/client/user.h"
+#include "shared/client/listeners.h"
+#include "shared/client/secret_file.h"
+#include "shared/client/user.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -5,10 +5,12 @@
  * little while requests keep coming (one thread that spins a little beats many that
  * sleep), and sleeps in epoll on the mount, the disk's finished requests, and signals.
  */
+#include "daemon/bucket/client.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/cluster/cluster_stop.h"
 #include "daemon/coordinators/producers/producers.h"
 #include "daemon/coordinators/queues/queues.h"
+#include "daemon/offline/standalone.h"
 #include "daemon/process/covered.h"
 #include "daemon/process/io_threads.h"
 #include "daemon/process/mirror_process.h"
@@ -28,9 +30,7 @@
 #include "fusefs/session.h"
 #include "fusefs/socket/service.h"
 #include "lib/io/disk.h"
-#include "programs/bucket/client/client.h"
-#include "programs/client/cgroup.h"
-#include "programs/offline/standalone.h"
+#include "shared/client/cgroup.h"
 
 #include "daemon/process/wake_set.h"
 #include "lib/base/clock.h"

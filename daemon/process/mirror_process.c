@@ -1,7 +1,7 @@
 #include "daemon/process/mirror_process.h"
 
 #include "lib/io/beside.h"
-#include "programs/mirror/core/mirror_message.h"
+#include "shared/mirror/mirror_message.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -1,4 +1,5 @@
 #include "daemon/process/round.h"
+#include "daemon/bucket/client.h"
 #include "daemon/cluster/cluster.h"
 #include "daemon/coordinators/groups/coordinator.h"
 #include "daemon/coordinators/queues/queues.h"
@@ -11,7 +12,6 @@
 #include "fusefs/socket/service.h"
 #include "lib/base/clock.h"
 #include "lib/base/log.h"
-#include "programs/bucket/client/client.h"
 
 /* If other brokers do not respond for this long, they see a restart as they would see a crash. */
 #define HAND_OVER_MS 500

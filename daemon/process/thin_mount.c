@@ -6,7 +6,7 @@
 #include "daemon/process/paths.h"
 #include "daemon/process/signals.h"
 #include "lib/base/log.h"
-#include "programs/bridge/bridge.h"
+#include "shared/bridge/bridge.h"
 
 #include <malloc.h>
 #include <signal.h>

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_DAEMON_SCHEMAS_H
 #define TOPICFS_DAEMON_SCHEMAS_H
 
-#include "daemon/core/backend/backend_schemas.h"
+#include "shared/backend/backend_schemas.h"
 
 struct host;
 struct metadata_schema;

@@ -1,8 +1,8 @@
 /* The settings of the registry as text: schemas/SUBJECT/config and schemas/@config. */
 #include "daemon/registry/schemas_impl.h"
 
-#include "daemon/core/backend/backend_lines.h"
 #include "raft/metadata/setting_start.h"
+#include "shared/backend/backend_lines.h"
 
 #include <errno.h>
 

@@ -4,7 +4,7 @@
 #ifndef TOPICFS_DAEMON_VALUES_H
 #define TOPICFS_DAEMON_VALUES_H
 
-#include "daemon/core/backend/backend_values.h"
+#include "shared/backend/backend_values.h"
 
 /* An index of all schema versions by id. It is rebuilt after the metadata has changed. Initialize
  * it to zero. */

@@ -2,11 +2,11 @@
 #ifndef TOPICFS_DAEMON_BROKER_TRASH_H
 #define TOPICFS_DAEMON_BROKER_TRASH_H
 
-#include "daemon/core/backend/backend_topics.h"
 #include "daemon/core/health.h"
 #include "daemon/core/host.h"
 #include "daemon/trash/erasure.h"
 #include "daemon/trash/trash_plan.h"
+#include "shared/backend/backend_topics.h"
 
 struct trash {
 	struct host *host;

@@ -5,12 +5,12 @@
  */
 #include "fusefs/forward/guest.h"
 
-#include "daemon/core/backend/backend_queues.h"
-#include "daemon/core/callers/caller.h"
 #include "fusefs/forward/guest_scope.h"
 #include "fusefs/fs_wire.h"
 #include "fusefs/groups/member_state.h"
 #include "fusefs/session.h"
+#include "shared/backend/backend_queues.h"
+#include "shared/callers/caller.h"
 
 #include "fusefs/transactions/transaction_file.h"
 #include "lib/base/log.h"

@@ -1,6 +1,6 @@
 /* The host names of the mounts whose processes use this broker. */
-#include "daemon/core/callers/caller.h"
 #include "fusefs/forward/guest.h"
+#include "shared/callers/caller.h"
 
 #include <stdio.h>
 #include <stdlib.h>

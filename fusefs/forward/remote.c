@@ -1,13 +1,13 @@
 /* The sending side of forwarding (remote.h): queueing, retries, failover and replies. */
 #include "fusefs/forward/remote_impl.h"
 
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/callers/caller.h"
 #include "fusefs/fs_wire.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/throttle.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/callers/caller.h"
 
 #include <errno.h>
 #include <fcntl.h>

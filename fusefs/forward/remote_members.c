@@ -7,8 +7,8 @@
 #include "fusefs/forward/guest.h"
 #include "fusefs/forward/remote_impl.h"
 
-#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/groups/group.h"
+#include "shared/backend/backend_groups.h"
 
 #include <fcntl.h>
 #include <stdio.h>

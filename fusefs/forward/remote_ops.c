@@ -3,13 +3,13 @@
  */
 #include "fusefs/forward/remote_impl.h"
 
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_topics.h"
-#include "daemon/core/callers/caller.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/write/last_line.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_topics.h"
+#include "shared/callers/caller.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,8 +1,8 @@
 /* The connections of a mount to the coordinators, and the choice between them (remote.h). */
 #include "fusefs/forward/remote_impl.h"
 
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_producers.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_producers.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -4,10 +4,10 @@
  */
 #include "fusefs/forward/remote_impl.h"
 
-#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/session.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/transactions/transaction_guard.h"
+#include "shared/backend/backend_transactions.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -2,12 +2,12 @@
  * Control files of a group. In commit, seek, reject, config and offsets/T/P each write stands
  * alone, and is applied whole or not at all.
  */
-#include "daemon/core/backend/backend_queues.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/read/text.h"
 #include "lib/protocol/group_list.h"
+#include "shared/backend/backend_queues.h"
 
 #include <errno.h>
 #include <fcntl.h>

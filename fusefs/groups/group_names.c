@@ -10,14 +10,14 @@
  */
 #include "fusefs/groups/group.h"
 
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/listing.h"
 #include "fusefs/probe.h"
 #include "fusefs/session.h"
 #include "lib/base/name.h"
 #include "lib/protocol/group_list.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 #include <stdio.h>

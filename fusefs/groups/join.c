@@ -2,11 +2,11 @@
  * The file `join` of a group. A client writes requests to it. Each read waits for the next
  * generation and returns its assignment as one line.
  */
-#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
+#include "shared/backend/backend_groups.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,9 +1,9 @@
 #include "fusefs/groups/member.h"
 
-#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/groups/stream_end.h"
+#include "shared/backend/backend_groups.h"
 
 #include "lib/base/log.h"
 

@@ -3,8 +3,8 @@
  */
 #include "fusefs/groups/member.h"
 
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_topics.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "fusefs/groups/member_state.h"
 
-#include "daemon/core/callers/session_process.h"
 #include "fusefs/forward/guest.h"
+#include "shared/callers/session_process.h"
 
 #define TRAILER_TAIL_LEN 5U
 

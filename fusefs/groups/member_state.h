@@ -17,8 +17,8 @@
 #ifndef TOPICFS_FUSEFS_MEMBER_STATE_H
 #define TOPICFS_FUSEFS_MEMBER_STATE_H
 
-#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/file_ops.h"
+#include "shared/backend/backend_groups.h"
 
 #define MEMBER_HAS_STATE 'm'
 

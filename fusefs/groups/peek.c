@@ -7,14 +7,14 @@
  * offsets of that block, so another process or coordinator renders it again. A forwarding mount
  * keeps the state as it keeps a worker's (forward/remote_workers.c).
  */
-#include "daemon/core/backend/backend_queues.h"
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/throttle.h"
+#include "shared/backend/backend_queues.h"
+#include "shared/backend/backend_topics.h"
 
 #include "lib/base/hash.h"
 #include "lib/base/log.h"

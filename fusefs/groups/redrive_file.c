@@ -1,7 +1,7 @@
 /* A topic's file `redrive`. The coordinator of the group TOPIC.redrive serves it. */
-#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/read/text.h"
+#include "shared/backend/backend_groups.h"
 
 static void write_command(struct fs *fs, struct fs_req *req, struct handle *h,
 			  const struct file_write *wr)

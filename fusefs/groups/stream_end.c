@@ -1,7 +1,7 @@
 #include "fusefs/groups/stream_end.h"
 
-#include "daemon/core/backend/backend_queues.h"
-#include "daemon/core/backend/backend_topics.h"
+#include "shared/backend/backend_queues.h"
+#include "shared/backend/backend_topics.h"
 
 #include <fcntl.h>
 #include <stdio.h>

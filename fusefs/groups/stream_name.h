@@ -11,8 +11,8 @@
 #ifndef TOPICFS_FUSEFS_STREAM_NAME_H
 #define TOPICFS_FUSEFS_STREAM_NAME_H
 
-#include "daemon/core/backend/backend.h"
-#include "daemon/core/backend/view.h"
+#include "shared/backend/backend.h"
+#include "shared/backend/view.h"
 
 #define STREAM_NAME_WHY_LEN 256U
 #define STREAM_TAKE_MAX 65536U

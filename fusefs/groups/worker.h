@@ -15,8 +15,8 @@
 #ifndef TOPICFS_FUSEFS_WORKER_H
 #define TOPICFS_FUSEFS_WORKER_H
 
-#include "daemon/core/backend/backend_queues.h"
 #include "fusefs/file_ops.h"
+#include "shared/backend/backend_queues.h"
 
 struct worker_file {
 	struct be_worker *worker; /* NULL: `receive` has no request yet */

@@ -15,7 +15,6 @@
  */
 #include "fusefs/keys/key_writer.h"
 
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/keys/key_syntax.h"
@@ -26,6 +25,7 @@
 #include "lib/base/log.h"
 #include "lib/base/utf8.h"
 #include "replication/append/part_claim.h"
+#include "shared/backend/backend_topics.h"
 
 #include <stdlib.h>
 

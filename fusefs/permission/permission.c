@@ -1,9 +1,9 @@
 #include "fusefs/permission/permission.h"
 
-#include "daemon/core/backend/backend_access.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/session.h"
 #include "fusefs/trash.h"
+#include "shared/backend/backend_access.h"
 
 #include <fcntl.h>
 #include <linux/capability.h>

@@ -1,7 +1,7 @@
 /* Checks an open file again after the users or the ACLs have changed. */
 #include "fusefs/permission/permission.h"
 
-#include "daemon/core/backend/backend_access.h"
+#include "shared/backend/backend_access.h"
 
 int permission_recheck_on(struct fs_req *req, struct handle *h, const struct acl_object *on,
 			  enum acl_op op, struct be_why *why)

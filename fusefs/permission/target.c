@@ -1,13 +1,13 @@
 /* Maps each file in the mount to a resource, and its read, write and search to operations. */
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/permission/permission.h"
+#include "shared/backend/backend_topics.h"
 
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_schemas.h"
-#include "daemon/core/backend/backend_topics.h"
-#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/write/schema_file.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_schemas.h"
+#include "shared/backend/backend_topics.h"
+#include "shared/backend/backend_transactions.h"
 
 #include <stdio.h>
 

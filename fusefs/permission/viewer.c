@@ -1,9 +1,9 @@
 #include "fusefs/permission/viewer.h"
 
-#include "daemon/core/backend/backend_access.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/session.h"
 #include "fusefs/write/schema_file.h"
+#include "shared/backend/backend_access.h"
 
 #include <stdio.h>
 

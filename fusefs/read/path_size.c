@@ -1,10 +1,10 @@
 #include "fusefs/read/path_size.h"
 
-#include "daemon/core/callers/caller.h"
 #include "fusefs/kernel/inode_size.h"
 #include "fusefs/ops.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/read/range_impl.h"
+#include "shared/callers/caller.h"
 
 #include <fcntl.h>
 

@@ -3,9 +3,9 @@
  */
 #include "fusefs/read/range_impl.h"
 
-#include "daemon/core/backend/backend_values.h"
 #include "fusefs/read/render.h"
 #include "lib/base/hash.h"
+#include "shared/backend/backend_values.h"
 
 #include <stdlib.h>
 

@@ -1,11 +1,11 @@
 #include "fusefs/read/reader.h"
 
-#include "daemon/core/callers/caller.h"
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/kernel/inode_size.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/text.h"
 #include "fusefs/session.h"
+#include "shared/callers/caller.h"
 
 #include <sched.h>
 

@@ -1,8 +1,8 @@
 /*
  * Identifies the program that reads a file.
  */
-#include "daemon/core/callers/caller.h"
 #include "fusefs/read/reader.h"
+#include "shared/callers/caller.h"
 
 #include "fusefs/session.h"
 

@@ -1,7 +1,7 @@
 #include "fusefs/read/render.h"
 
-#include "daemon/core/backend/backend_values.h"
 #include "fusefs/session.h"
+#include "shared/backend/backend_values.h"
 
 #include <stdlib.h>
 

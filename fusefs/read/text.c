@@ -3,8 +3,6 @@
  * as it was at open; of errors, what was added since is read on at the end, so that tail -f works.
  */
 #include "fusefs/read/text.h"
-#include "daemon/core/backend/backend_access.h"
-#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/groups/group.h"
 #include "fusefs/groups/member.h"
@@ -12,6 +10,8 @@
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_file.h"
+#include "shared/backend/backend_access.h"
+#include "shared/backend/backend_groups.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
  * The file cluster/verifiers, from which gateways get the users and their credentials. A gateway
  * polls its header, so the rest is produced only for a read that goes past the header.
  */
-#include "daemon/core/backend/backend_access.h"
 #include "fusefs/file_ops.h"
+#include "shared/backend/backend_access.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,12 +2,12 @@
  * Reads that cannot be answered yet, because they wait for new records, for the page cache, or for
  * other requests to have a turn. Each is parked until fs.c retries it or a signal interrupts it.
  */
-#include "daemon/core/backend/backend_groups.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/permission/permission.h"
 #include "fusefs/throttle.h"
+#include "shared/backend/backend_groups.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -9,10 +9,10 @@
  * In a cluster, the same state moves to the next coordinator (groups/member_state.h). The id is
  * then followed by the claim, the topic ID, and the le32 leader epoch of each assigned give.
  */
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/groups/member.h"
 #include "fusefs/restart/relay.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 #include <stdio.h>

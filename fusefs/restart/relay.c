@@ -1,10 +1,10 @@
 #include "fusefs/restart/relay.h"
 
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/produce.h"
 #include "fusefs/write/rdwr.h"
+#include "shared/backend/backend_topics.h"
 
 #include "lib/base/log.h"
 

@@ -5,8 +5,6 @@
  * those whose OPEN was never answered. Finally it replays the requests. The request that was in
  * progress may be partly done, which its saved appends and lines reveal.
  */
-#include "daemon/core/backend/backend_queues.h"
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
@@ -15,6 +13,8 @@
 #include "fusefs/restart/relay.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/held_line.h"
+#include "shared/backend/backend_queues.h"
+#include "shared/backend/backend_topics.h"
 
 #include "lib/base/log.h"
 

@@ -5,8 +5,8 @@
  */
 #include "fusefs/socket/service_impl.h"
 
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/forward/remote_impl.h"
+#include "shared/backend/backend_topics.h"
 
 static struct handle *roaming_handle(const struct client *c)
 {

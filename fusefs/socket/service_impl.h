@@ -10,9 +10,9 @@
 #ifndef TOPICFS_FUSEFS_SOCKET_SERVICE_IMPL_H
 #define TOPICFS_FUSEFS_SOCKET_SERVICE_IMPL_H
 
-#include "daemon/core/callers/caller.h"
-#include "daemon/core/callers/labels.h"
 #include "fusefs/fs.h"
+#include "shared/callers/caller.h"
+#include "shared/callers/labels.h"
 
 struct client;
 

@@ -13,8 +13,6 @@
  */
 #include "fusefs/socket/service_impl.h"
 
-#include "daemon/core/backend/backend_access.h"
-#include "daemon/core/backend/backend_producers.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote_impl.h"
 #include "fusefs/groups/stream_commit.h"
@@ -28,6 +26,8 @@
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_file.h"
 #include "lib/base/hash.h"
+#include "shared/backend/backend_access.h"
+#include "shared/backend/backend_producers.h"
 
 #include <stdio.h>
 

@@ -17,7 +17,7 @@ struct thin_mount_host {
 	bool allows_others;
 	int signal_fd; /* becomes readable when the mount must stop */
 	struct watch_notifier *notifier;
-	/* As bridge_open() and bridge_probe_ms() in programs/bridge/bridge.h. */
+	/* As bridge_open() and bridge_probe_ms() in shared/bridge/bridge.h. */
 	void *ctx;
 	int (*open)(void *ctx);
 	int64_t (*probe_ms)(void *ctx);

@@ -1,11 +1,11 @@
 #include "fusefs/transactions/transaction_file.h"
 
-#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/transactions/transaction_guard.h"
 #include "fusefs/write/produce.h"
+#include "shared/backend/backend_transactions.h"
 
 #include "lib/base/duration.h"
 

@@ -3,10 +3,10 @@
  */
 #include "fusefs/transactions/transaction_guard.h"
 
-#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/transactions/transaction_file.h"
 #include "fusefs/write/held_line.h"
 #include "lib/base/log.h"
+#include "shared/backend/backend_transactions.h"
 
 /* The coordinator has checked the syntax, or will do so. */
 static bool mentions(struct word command, const char *word)

@@ -1,12 +1,12 @@
 #include "fusefs/transactions/transaction_file.h"
 
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_producers.h"
-#include "daemon/core/backend/backend_topics.h"
-#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/forward/guest.h"
 #include "fusefs/listing.h"
 #include "fusefs/restart/relay.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_producers.h"
+#include "shared/backend/backend_topics.h"
+#include "shared/backend/backend_transactions.h"
 
 #include <errno.h>
 #include <stdio.h>

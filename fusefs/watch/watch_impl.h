@@ -2,8 +2,8 @@
 #ifndef TOPICFS_FUSEFS_WATCH_IMPL_H
 #define TOPICFS_FUSEFS_WATCH_IMPL_H
 
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/watch/watch.h"
+#include "shared/backend/backend_topics.h"
 
 /* The size of the table in the relay. */
 #define WATCH_CNT_MAX 16384U

@@ -5,8 +5,8 @@
  *
  * Only a `remove` line removes an entry, so the files are append-only (append_only.h).
  */
-#include "daemon/core/backend/backend_access.h"
 #include "fusefs/file_ops.h"
+#include "shared/backend/backend_access.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 #include "fusefs/write/append_only.h"
 
-#include "daemon/core/callers/caller.h"
 #include "fusefs/read/text.h"
 #include "replication/keys/part_keys.h"
+#include "shared/callers/caller.h"
 
 /* Whether a read of this name returns what was written to it before. */
 static bool shows_contents(const struct where *w)

@@ -6,11 +6,11 @@
  */
 #include "fusefs/write/produce.h"
 
-#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/json_line.h"
 #include "fusefs/write/rdwr.h"
+#include "shared/backend/backend_transactions.h"
 
 #include "lib/base/duration.h"
 #include "lib/base/sequence.h"

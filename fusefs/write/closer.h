@@ -5,9 +5,9 @@
 #ifndef TOPICFS_FUSEFS_CLOSER_H
 #define TOPICFS_FUSEFS_CLOSER_H
 
-#include "daemon/core/callers/caller.h"
 #include "fusefs/fs.h"
 #include "fusefs/session.h"
+#include "shared/callers/caller.h"
 
 struct closer {
 	bool is_writer, is_opener;

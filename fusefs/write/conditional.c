@@ -7,7 +7,7 @@
  */
 #include "fusefs/write/conditional.h"
 
-#include "daemon/core/backend/backend_topics.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 #include <stdio.h>

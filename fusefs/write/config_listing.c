@@ -1,9 +1,9 @@
 #include "fusefs/write/config_listing.h"
 
-#include "daemon/core/backend/backend_lines.h"
-#include "daemon/core/backend/backend_links.h"
 #include "fusefs/links/link_names.h"
 #include "lib/base/word_parse.h"
+#include "shared/backend/backend_lines.h"
+#include "shared/backend/backend_links.h"
 
 /* More than a link has, together with the settings of its topics. */
 #define SETTING_CNT_MAX 128U

@@ -1,8 +1,8 @@
 /*
  * Writes to cluster/control and to a topic's config. Each write is one metadata change.
  */
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/read/text.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 

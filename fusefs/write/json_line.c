@@ -1,8 +1,8 @@
 #include "fusefs/write/json_line.h"
 
-#include "daemon/core/backend/backend_values.h"
 #include "lib/record/json_scan.h"
 #include "lib/record/jsonl.h"
+#include "shared/backend/backend_values.h"
 
 /* Output has the text of a decoded string, number or array in the same field. A string is therefore
  * encoded as a string if the schema allows that, and otherwise as the JSON that it contains. */

@@ -3,9 +3,9 @@
  */
 #include "fusefs/write/line_syntax.h"
 
-#include "daemon/core/backend/backend_lines.h"
 #include "lib/base/line_start.h"
 #include "lib/base/word_parse.h"
+#include "shared/backend/backend_lines.h"
 
 #define DIGITS "0123456789"
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyz._-" DIGITS

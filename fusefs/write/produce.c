@@ -11,7 +11,6 @@
  */
 #include "fusefs/write/produce.h"
 
-#include "daemon/core/backend/backend_transactions.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/keys/key_files.h"
 #include "fusefs/permission/permission.h"
@@ -19,6 +18,7 @@
 #include "fusefs/write/close_sync.h"
 #include "fusefs/write/conditional.h"
 #include "fusefs/write/rdwr.h"
+#include "shared/backend/backend_transactions.h"
 
 #include "lib/base/fund.h"
 #include "lib/base/hash.h"

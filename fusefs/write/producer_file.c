@@ -1,7 +1,5 @@
 #include "fusefs/write/producer_file.h"
 
-#include "daemon/core/backend/backend_producers.h"
-#include "daemon/core/callers/caller.h"
 #include "fusefs/file_memory.h"
 #include "fusefs/forward/remote.h"
 #include "fusefs/listing.h"
@@ -9,6 +7,8 @@
 #include "fusefs/write/close_sync.h"
 #include "fusefs/write/closer.h"
 #include "fusefs/write/produce.h"
+#include "shared/backend/backend_producers.h"
+#include "shared/callers/caller.h"
 
 #include "lib/base/fund.h"
 #include "lib/base/hash.h"

@@ -1,12 +1,12 @@
 #include "fusefs/write/schema_file.h"
 
-#include "daemon/core/backend/backend_schemas.h"
 #include "fusefs/listing.h"
 #include "fusefs/read/text.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
 #include "fusefs/write/rdwr.h"
 #include "fusefs/write/schema_text.h"
+#include "shared/backend/backend_schemas.h"
 
 #include "lib/base/word_parse.h"
 #include "lib/record/json.h"

@@ -11,8 +11,8 @@
 #ifndef TOPICFS_FUSEFS_SCHEMA_TEXT_H
 #define TOPICFS_FUSEFS_SCHEMA_TEXT_H
 
-#include "daemon/core/backend/backend_schemas.h"
 #include "lib/record/json_tree.h"
+#include "shared/backend/backend_schemas.h"
 
 /* The longest text, with its header. */
 #define SCHEMA_TEXT_MAX (SCHEMA_LEN_MAX + SCHEMA_DIRECT_MAX * 640U + 2 * SCHEMA_CONTRACT_MAX)

@@ -1,5 +1,5 @@
 /*
- * The real disk: struct disk_ops (store/disk/disk.h) over system calls.
+ * The real disk: struct disk_ops (lib/disk/disk.h) over system calls.
  *
  * Paths are opened relative to a descriptor of the data directory. Plain calls run on the calling
  * thread, which is always the same one, the owner. Requests:
@@ -13,7 +13,7 @@
 #ifndef TOPICFS_IO_DISK_H
 #define TOPICFS_IO_DISK_H
 
-#include "store/disk/disk.h"
+#include "lib/disk/disk.h"
 
 struct io_disk_config {
 	bool refuse_io_uring; /* as if the kernel had none */

@@ -2,7 +2,7 @@
 FOLDERS += lib/io
 lib/io_SRC := beside.c bundle.c disk.c machine.c mount_id.c own.c page_cache.c pool.c priority.c \
 	reclaim.c ring.c route.c sender.c transfer.c writeback.c writer.c
-lib/io_USES := store/disk
+lib/io_USES := lib/disk
 lib/io_LIBS := -luring -lpthread
 lib/io_TESTS := test_io_disk.c test_large_pages.c test_overlay.c test_pool.c test_reclaim.c \
 	test_route.c

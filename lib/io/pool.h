@@ -7,8 +7,8 @@
 #ifndef TOPICFS_IO_POOL_H
 #define TOPICFS_IO_POOL_H
 
+#include "lib/disk/disk.h"
 #include "lib/io/priority.h"
-#include "store/disk/disk.h"
 
 /* The most that io.threads takes; they start when they are first needed. */
 #define IO_POOL_THREADS_MAX 64U

@@ -7,7 +7,7 @@
 #ifndef TOPICFS_IO_RING_H
 #define TOPICFS_IO_RING_H
 
-#include "store/disk/disk.h"
+#include "lib/disk/disk.h"
 
 /* Requests under way at one time; one page of submission entries. */
 #define IO_RING_ENTRIES 64U

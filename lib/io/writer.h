@@ -3,7 +3,7 @@
 #define TOPICFS_IO_WRITER_H
 
 #include "lib/base/assert.h"
-#include "store/disk/behind.h"
+#include "lib/disk/behind.h"
 
 struct writer;
 

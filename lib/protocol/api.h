@@ -71,7 +71,7 @@ enum api_key {
 };
 
 /* A private request between two topicfs clusters; see QUERY_PEER in
- * programs/mirror/core/mirror_message.h.
+ * shared/mirror/mirror_message.h.
  */
 #define API_MIRROR_PEER 20054
 #define API_MIRROR_SOFTWARE "topicfs-mirror"

@@ -29,7 +29,7 @@
 #include <fcntl.h>
 
 #define THIN_ROUTE "/api/v1/files"
-/* The WebSocket subprotocol. It is the version of this file, files.h and programs/client/mux.h. */
+/* The WebSocket subprotocol. It is the version of this file, files.h and shared/client/mux.h. */
 #define THIN_PROTOCOL "files.v1.topicfs"
 #define THIN_EXTENDED 0x80U
 /* Deeper descendants of a transaction's owner cannot write to it. */

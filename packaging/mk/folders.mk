@@ -31,7 +31,7 @@ linker = $(if $(CROSS),,$(if $(SAN)$(filter $(B)/tests/%,$@),-fuse-ld=mold -Wl$(
 link = $(CC) $(LDFLAGS) $(linker) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) \
 	-Wl,--end-group $(foreach f,$(needs),$($(f)_LIBS))
 
-product_SRC := $(foreach f,$(FOLDERS),$(call sources,$(f))) daemon/process/main.c \
+product_SRC := $(foreach f,$(FOLDERS),$(call sources,$(f))) programs/cli/main.c \
 	programs/http/main.c programs/kafka/main.c programs/bucket/server/main.c \
 	programs/mirror/server/main.c lib/io/launcher.c
 

@@ -36,7 +36,7 @@ $(B)/tests/sim/mixed/mixed: $(call obj,$(mixed_SRC))
 $(B)/tests/sim/mirrors/mirrors: $(call obj,$(simmirrors_SRC)) \
 		$(call archives,programs/mirror/source)
 # The model object store validates keys as the real client does.
-$(B)/tests/unit/replication/test_part_tier: $(B)/programs/bucket/core.a
+$(B)/tests/unit/replication/test_part_tier: $(B)/shared/bucket.a
 
 pool_TESTS := $(unit_TESTS) $(sim_TESTS) $(fault_TESTS) tests/sim/rules/main.c
 pool_WRAPS := malloc calloc aligned_alloc realloc reallocarray free
@@ -76,9 +76,9 @@ $(B)/tests/mount/gated: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	part_append pread64 disk_submit disk_wait disk_boot_id)
 $(B)/tests/mount/aborting: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	group_offset_put part_append segment_write)
-$(addprefix $(B)/tests/mount/,traced newer gated aborting): $(B)/%: $(B)/daemon/process/main.o \
-		$(B)/%.o $(TESTLIB) $(call archives,daemon)
-	$(call link,daemon)
+$(addprefix $(B)/tests/mount/,traced newer gated aborting): $(B)/%: $(B)/programs/cli/main.o \
+		$(B)/%.o $(TESTLIB) $(call archives,programs/cli)
+	$(call link,programs/cli)
 
 $(call bin,$(fuzz_TESTS)): $(B)/%: $(B)/%.o $(call obj,$(fuzz_SRC)) $(TESTLIB) \
 		$(call archives,$(fuzz_USES))

@@ -2,11 +2,11 @@
  * `topicfs backup`: writes the command of that name, and follows cluster/backup until a run that
  * began afterward has finished. The broker decides (daemon/tiering/tiering_backup.c).
  */
-#include "daemon/config/commands.h"
 #include "lib/base/clock.h"
+#include "programs/cli/commands.h"
 #include "programs/cli/find_mount.h"
 #include "programs/cli/reach.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -9,7 +9,7 @@
 #include "lib/base/buf.h"
 #include "lib/base/limits.h"
 #include "lib/base/word.h"
-#include "programs/client/refusal.h"
+#include "shared/client/refusal.h"
 
 /* The most input of one run, except for a single larger record. */
 #define BATCH_INPUT_MAX (8 * MIB)

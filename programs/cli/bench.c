@@ -4,11 +4,11 @@
  * take turns, since a machine's speed drifts, and what counts is the median of the pairs' ratios.
  * The thorough instrument is tests/bench.
  */
-#include "daemon/config/commands.h"
 #include "daemon/process/paths.h"
 #include "lib/base/duration.h"
 #include "lib/base/limits.h"
 #include "lib/io/beside.h"
+#include "programs/cli/commands.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
  * Parses the command line of `topicfs cert`.
  */
 #include "lib/net/cert.h"
-#include "daemon/config/commands.h"
+#include "programs/cli/commands.h"
 
 #include <stdlib.h>
 #include <string.h>

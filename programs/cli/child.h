@@ -3,7 +3,7 @@
 #define TOPICFS_DAEMON_CHILD_H
 
 #include "lib/base/word.h"
-#include "programs/client/refusal.h"
+#include "shared/client/refusal.h"
 
 #include <signal.h>
 #include <sys/types.h>

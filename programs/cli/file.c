@@ -1,7 +1,7 @@
 /*
  * `topicfs file`: file operations for a broker that has no mount.
  */
-#include "daemon/config/commands.h"
+#include "programs/cli/commands.h"
 #include "programs/cli/reach.h"
 
 #include "lib/base/limits.h"

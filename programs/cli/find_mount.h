@@ -2,7 +2,7 @@
 #ifndef TOPICFS_DAEMON_COMMANDS_FIND_MOUNT_H
 #define TOPICFS_DAEMON_COMMANDS_FIND_MOUNT_H
 
-#include "programs/bridge/bridge.h"
+#include "shared/bridge/bridge.h"
 
 /* Gets the path of the machine's only topicfs mount that is not thin, without calling it. Returns
  * NULL, or an error message. The path is empty if the command must use gateways instead, because

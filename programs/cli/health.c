@@ -4,9 +4,9 @@
  * A child process makes the calls. A call on the mount of a suspended broker may not even end at
  * SIGKILL, and would keep a process with several threads from exiting.
  */
-#include "daemon/config/commands.h"
 #include "lib/base/clock.h"
 #include "lib/base/rfc3339.h"
+#include "programs/cli/commands.h"
 #include "programs/cli/find_mount.h"
 #include "programs/cli/reach.h"
 

@@ -1,8 +1,8 @@
 /* `topicfs init`: turns hosts into node IDs and ports, and prints the next steps. */
-#include "daemon/config/commands.h"
 #include "lib/base/word_parse.h"
+#include "programs/cli/commands.h"
 #include "programs/cli/init_hosts.h"
-#include "programs/client/secret_file.h"
+#include "shared/client/secret_file.h"
 
 #include <stdlib.h>
 

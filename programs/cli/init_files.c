@@ -5,7 +5,7 @@
 #include "lib/base/word_parse.h"
 #include "lib/net/cert.h"
 #include "lib/net/digest.h"
-#include "programs/client/secret_file.h"
+#include "shared/client/secret_file.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -6,7 +6,7 @@
 #include "lib/record/deliver_at.h"
 #include "lib/record/json.h"
 #include "programs/cli/retry.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <fcntl.h>

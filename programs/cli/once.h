@@ -6,7 +6,7 @@
 #ifndef TOPICFS_CLI_ONCE_H
 #define TOPICFS_CLI_ONCE_H
 
-#include "programs/client/mount.h"
+#include "shared/client/mount.h"
 
 #include <stdatomic.h>
 

@@ -1,6 +1,6 @@
 /*
  * Lets `topicfs work` and `topicfs pipe` wait for a new connection while they keep their roaming
- * stream (programs/client/mount.h). Proxies end connections routinely, so a thin client reports an
+ * stream (shared/client/mount.h). Proxies end connections routinely, so a thin client reports an
  * outage only if it lasts.
  */
 #ifndef TOPICFS_CLI_OUTAGE_H

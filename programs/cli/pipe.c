@@ -1,10 +1,10 @@
 /* The main loop of `topicfs pipe`. pipe_impl.h has the overview. */
-#include "daemon/config/commands.h"
 #include "lib/base/clock.h"
 #include "programs/cli/child.h"
+#include "programs/cli/commands.h"
 #include "programs/cli/pipe_impl.h"
 #include "programs/cli/reach.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include "lib/base/time/backoff.h"
 

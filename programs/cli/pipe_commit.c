@@ -5,7 +5,7 @@
 #include "lib/base/word_parse.h"
 #include "programs/cli/pipe_impl.h"
 #include "programs/cli/work_commit.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -14,7 +14,7 @@
  * records, and the next session starts at the committed offsets. A function that returns false has
  * left the reason in `refusal`.
  *
- * A thin client's stream roams (programs/client/mount.h), so a lost connection does not end the
+ * A thin client's stream roams (shared/client/mount.h), so a lost connection does not end the
  * session. It only aborts the transaction, which is repeated with the same output. If a session
  * ends during an outage, its member is still held, and the next session replaces it.
  */

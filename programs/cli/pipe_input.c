@@ -4,7 +4,7 @@
  */
 #include "lib/base/clock.h"
 #include "programs/cli/pipe_impl.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include "lib/protocol/files.h"
 

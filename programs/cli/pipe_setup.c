@@ -3,7 +3,7 @@
 #include "lib/base/name.h"
 #include "programs/cli/child.h"
 #include "programs/cli/pipe_impl.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <fcntl.h>

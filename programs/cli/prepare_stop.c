@@ -5,9 +5,9 @@
  * A child process makes the calls, because a call on the mount of a hung broker may not even end at
  * SIGKILL. It passes its messages through a pipe, and a NUL for each response.
  */
-#include "daemon/config/commands.h"
+#include "programs/cli/commands.h"
 #include "programs/cli/reach.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,8 +2,8 @@
 #ifndef TOPICFS_DAEMON_COMMANDS_REACH_H
 #define TOPICFS_DAEMON_COMMANDS_REACH_H
 
-#include "programs/bridge/bridge.h"
-#include "programs/client/mount.h"
+#include "shared/bridge/bridge.h"
+#include "shared/client/mount.h"
 
 /* Like mount_init_any(). If path is NULL, it starts a bridge that lasts as long as the process, and
  * removes the secrets from the environment, so that child processes do not inherit them. */

@@ -1,9 +1,9 @@
 /*
  * `topicfs reload`: writes `reload` to cluster/control, and prints the reason if that fails.
  */
-#include "daemon/config/commands.h"
+#include "programs/cli/commands.h"
 #include "programs/cli/find_mount.h"
-#include "programs/client/mount.h"
+#include "shared/client/mount.h"
 
 #include <stdlib.h>
 

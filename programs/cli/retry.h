@@ -2,7 +2,7 @@
 #ifndef TOPICFS_DAEMON_RETRY_H
 #define TOPICFS_DAEMON_RETRY_H
 
-#include "programs/client/mount.h"
+#include "shared/client/mount.h"
 
 #define RETRY_MS 200
 

@@ -6,7 +6,7 @@
 #ifndef TOPICFS_DAEMON_COMMANDS_SANDBOX_H
 #define TOPICFS_DAEMON_COMMANDS_SANDBOX_H
 
-#include "daemon/config/commands.h"
+#include "programs/cli/commands.h"
 
 #include <limits.h>
 

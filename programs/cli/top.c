@@ -6,18 +6,18 @@
  * for it and for signals. Whoever waits in a FUSE request is only ended by the end of its process,
  * which is what Ctrl-C then does.
  */
-#include "daemon/config/commands.h"
 #include "lib/base/array.h"
 #include "lib/base/buf.h"
 #include "lib/base/clock.h"
 #include "lib/base/limits.h"
 #include "lib/base/sort.h"
 #include "lib/protocol/lag.h"
+#include "programs/cli/commands.h"
 #include "programs/cli/find_mount.h"
 #include "programs/cli/reach.h"
 #include "programs/cli/terminal.h"
 #include "programs/cli/top_stats.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -1,11 +1,11 @@
 /* The workers and the main thread of `topicfs work`. work_impl.h has the overview. */
-#include "daemon/config/commands.h"
 #include "programs/cli/child.h"
+#include "programs/cli/commands.h"
 #include "programs/cli/pipe_impl.h"
 #include "programs/cli/reach.h"
 #include "programs/cli/work_commit.h"
 #include "programs/cli/work_impl.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include "lib/protocol/files.h"
 

@@ -3,7 +3,7 @@
 #define TOPICFS_DAEMON_WORK_COMMIT_H
 
 #include "programs/cli/work_job.h"
-#include "programs/client/mount.h"
+#include "shared/client/mount.h"
 
 /* Fails with ESTALE if the topic no longer has that identity, or if another member has committed a
  * later offset. */

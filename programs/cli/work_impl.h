@@ -9,7 +9,7 @@
  * up a partition after each job, and commits the record if the job succeeds. Otherwise it closes
  * the stream. With max.deliveries the broker then retries the record, and without it `work` stops.
  *
- * A stream roams (programs/client/mount.h), so a lost connection ends neither its member nor its
+ * A stream roams (shared/client/mount.h), so a lost connection ends neither its member nor its
  * lease. The worker resumes it at once, even during a job, and repeats an unanswered
  * acknowledgment.
  *

@@ -13,7 +13,7 @@
 #include "lib/base/clock.h"
 #include "lib/base/time/backoff.h"
 #include "lib/base/word_parse.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <search.h>

@@ -3,7 +3,7 @@
 
 #include "lib/record/json.h"
 #include "programs/cli/child.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -6,7 +6,7 @@
 
 /* The body of one request. This is the largest record that a topic can be configured to accept. */
 #define HTTP_BODY_MAX MESSAGE_MAX_LIMIT
-/* One user's share of all concurrent bodies (programs/client/shares.h). Otherwise a thousand
+/* One user's share of all concurrent bodies (shared/client/shares.h). Otherwise a thousand
  * clients could use 64 GiB of memory. */
 #define HTTP_BODIES_MAX (4 * HTTP_BODY_MAX)
 /* The rest of a rejected chunked body is discarded up to this length. Many clients read the

@@ -6,14 +6,14 @@
 #include "lib/base/duration.h"
 #include "lib/io/bundle.h"
 #include "lib/net/address.h"
-#include "programs/client/liveness.h"
-#include "programs/client/program.h"
-#include "programs/client/reporter.h"
 #include "programs/http/consume/broadcast.h"
 #include "programs/http/groups/member.h"
 #include "programs/http/publish/append.h"
 #include "programs/http/server/server.h"
 #include "programs/security/secrets.h"
+#include "shared/client/liveness.h"
+#include "shared/client/program.h"
+#include "shared/client/reporter.h"
 
 #include <malloc.h>
 #include <signal.h>

@@ -15,7 +15,7 @@
 #define TOPICFS_HTTP_MESSAGE_H
 
 #include "lib/record/json_scan.h"
-#include "programs/client/refusal.h"
+#include "shared/client/refusal.h"
 
 #include <stdint.h>
 

@@ -5,10 +5,10 @@
 #ifndef TOPICFS_HTTP_REQUEST_H
 #define TOPICFS_HTTP_REQUEST_H
 
-#include "programs/client/budget.h"
-#include "programs/client/mount.h"
-#include "programs/client/refusal.h"
-#include "programs/client/user.h"
+#include "shared/client/budget.h"
+#include "shared/client/mount.h"
+#include "shared/client/refusal.h"
+#include "shared/client/user.h"
 
 struct appenders;
 struct broadcasts;

@@ -5,8 +5,8 @@
 #ifndef TOPICFS_KAFKA_ACCOUNT_H
 #define TOPICFS_KAFKA_ACCOUNT_H
 
-#include "programs/client/budget.h"
 #include "programs/kafka/loop.h"
+#include "shared/client/budget.h"
 
 struct account {
 	/* Set before account_init(). */

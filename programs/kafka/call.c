@@ -1,6 +1,6 @@
 #include "programs/kafka/call.h"
 
-#include "programs/client/shares.h"
+#include "shared/client/shares.h"
 
 #include <stdio.h>
 

@@ -6,13 +6,13 @@
 #include "lib/protocol/api.h"
 #include "lib/protocol/error.h"
 #include "lib/protocol/socket.h"
-#include "programs/client/budget.h"
-#include "programs/client/listeners.h"
-#include "programs/client/mount.h"
-#include "programs/client/reporter.h"
-#include "programs/client/text.h"
 #include "programs/security/entrance.h"
 #include "programs/security/logins.h"
+#include "shared/client/budget.h"
+#include "shared/client/listeners.h"
+#include "shared/client/mount.h"
+#include "shared/client/reporter.h"
+#include "shared/client/text.h"
 
 #include <stdatomic.h>
 

@@ -1,11 +1,11 @@
 #include "programs/kafka/conn.h"
 
 #include "lib/net/address.h"
-#include "programs/client/user.h"
 #include "programs/kafka/account.h"
 #include "programs/kafka/limits.h"
 #include "programs/kafka/sessions.h"
 #include "programs/kafka/uplink.h"
+#include "shared/client/user.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -9,7 +9,7 @@
 #ifndef TOPICFS_KAFKA_CONNS_H
 #define TOPICFS_KAFKA_CONNS_H
 
-#include "programs/client/shares.h"
+#include "shared/client/shares.h"
 
 #include <pthread.h>
 

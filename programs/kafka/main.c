@@ -6,13 +6,13 @@
  */
 #include "lib/io/bundle.h"
 #include "lib/net/address.h"
-#include "programs/client/program.h"
 #include "programs/kafka/limits.h"
 #include "programs/kafka/nodes.h"
 #include "programs/kafka/route.h"
 #include "programs/kafka/server.h"
 #include "programs/kafka/sessions.h"
 #include "programs/security/secrets.h"
+#include "shared/client/program.h"
 
 #include <malloc.h>
 #include <poll.h>

@@ -1,7 +1,7 @@
 #include "programs/kafka/route.h"
 
-#include "programs/client/tunnel.h"
-#include "programs/client/user.h"
+#include "shared/client/tunnel.h"
+#include "shared/client/user.h"
 
 #include <errno.h>
 #include <pthread.h>

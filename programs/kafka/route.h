@@ -1,6 +1,6 @@
 /*
  * How the gateway reaches the broker. With --mount, cluster/socket names the socket. If the socket
- * cannot be used, the gateway opens the tunnel (programs/client/tunnel.h).
+ * cannot be used, the gateway opens the tunnel (shared/client/tunnel.h).
  *
  * A call on a mount blocks while the broker restarts, so the event loops use only the cached path.
  */

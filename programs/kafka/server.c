@@ -1,11 +1,11 @@
 #include "programs/kafka/server.h"
 
 #include "lib/net/address.h"
-#include "programs/client/cgroup.h"
-#include "programs/client/local_peer.h"
 #include "programs/kafka/conn.h"
 #include "programs/kafka/limits.h"
 #include "programs/kafka/nodes.h"
+#include "shared/client/cgroup.h"
+#include "shared/client/local_peer.h"
 
 #include <errno.h>
 #include <fcntl.h>

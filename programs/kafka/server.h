@@ -2,8 +2,8 @@
 #ifndef TOPICFS_KAFKA_SERVER_H
 #define TOPICFS_KAFKA_SERVER_H
 
-#include "programs/client/program.h"
 #include "programs/kafka/call.h"
+#include "shared/client/program.h"
 
 struct server;
 

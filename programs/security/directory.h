@@ -3,8 +3,8 @@
 #ifndef TOPICFS_GATEWAY_SECURITY_DIRECTORY_H
 #define TOPICFS_GATEWAY_SECURITY_DIRECTORY_H
 
-#include "programs/client/user.h"
 #include "raft/metadata/access/users.h"
+#include "shared/client/user.h"
 
 #define DIRECTORY_DIGEST_LEN 32U
 /* The SCRAM credentials of a user: one for each mechanism, and then those of the next password. */

@@ -1,7 +1,7 @@
 #include "programs/security/link.h"
 
-#include "programs/client/program.h"
 #include "programs/security/certificate.h"
+#include "shared/client/program.h"
 
 #include <errno.h>
 #include <gnutls/crypto.h>

@@ -21,9 +21,9 @@
 
 #include "lib/base/list.h"
 #include "lib/base/sentence.h"
-#include "programs/client/mount.h"
-#include "programs/client/user.h"
 #include "programs/security/scram.h"
+#include "shared/client/mount.h"
+#include "shared/client/user.h"
 
 #include <stdatomic.h>
 

@@ -2,9 +2,9 @@
 #ifndef TOPICFS_GATEWAY_SECURITY_POLICY_H
 #define TOPICFS_GATEWAY_SECURITY_POLICY_H
 
-#include "programs/client/listeners.h"
 #include "programs/security/name_map.h"
 #include "programs/security/principal.h"
+#include "shared/client/listeners.h"
 
 /* The first two have the numbers of enum scram_mechanism. */
 enum login_method {

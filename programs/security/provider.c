@@ -6,8 +6,8 @@
 #include "lib/io/bundle.h"
 #include "lib/io/thread.h"
 #include "lib/record/json_tree.h"
-#include "programs/client/reporter.h"
-#include "programs/client/secret_file.h"
+#include "shared/client/reporter.h"
+#include "shared/client/secret_file.h"
 
 #include <curl/curl.h>
 #include <errno.h>

@@ -10,12 +10,12 @@
 #include "lib/base/word_parse.h"
 #include "lib/io/thread.h"
 #include "lib/net/cert_file.h"
-#include "programs/client/reporter.h"
-#include "programs/client/secret_file.h"
 #include "programs/security/certificate.h"
 #include "programs/security/client_ca.h"
 #include "programs/security/logins.h"
 #include "programs/security/provider.h"
+#include "shared/client/reporter.h"
+#include "shared/client/secret_file.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_GATEWAY_SECURITY_SECRETS_H
 #define TOPICFS_GATEWAY_SECURITY_SECRETS_H
 
-#include "programs/client/program.h"
+#include "shared/client/program.h"
 
 struct entrance;
 struct logins;

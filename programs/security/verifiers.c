@@ -2,7 +2,7 @@
 
 #include "lib/base/clock.h"
 #include "lib/io/thread.h"
-#include "programs/client/reporter.h"
+#include "shared/client/reporter.h"
 
 #include <errno.h>
 #include <fcntl.h>

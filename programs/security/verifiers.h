@@ -3,8 +3,8 @@
 #ifndef TOPICFS_GATEWAY_SECURITY_VERIFIERS_H
 #define TOPICFS_GATEWAY_SECURITY_VERIFIERS_H
 
-#include "programs/client/mount.h"
 #include "raft/metadata/access/users.h"
+#include "shared/client/mount.h"
 
 struct verifiers;
 

@@ -1,12 +1,12 @@
 /*
- * Decides when small appends are spooled (store/disk/spool.h), and owns the file `spool`.
+ * Decides when small appends are spooled (lib/disk/spool.h), and owns the file `spool`.
  *
  * The file exists only while the store is busy. A quiet store writes each append at once, which
  * costs it little and keeps the segment files current. Removing the file is also the one way to
  * make its contents void, whether for a truncation, an erasure or a shutdown.
  */
 #include "lib/base/log.h"
-#include "store/disk/spool.h"
+#include "lib/disk/spool.h"
 #include "store/store_impl.h"
 
 #include <stdio.h>

@@ -12,7 +12,7 @@
 
 #include "lib/base/buf.h"
 #include "lib/base/limits.h"
-#include "store/disk/disk.h"
+#include "lib/disk/disk.h"
 #include "store/log/read_cache.h"
 
 /* Larger frames would compress only slightly better and make random reads slower. */

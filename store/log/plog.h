@@ -38,9 +38,9 @@
 #include "lib/base/buf.h"
 #include "lib/base/hash.h"
 #include "lib/base/list.h"
+#include "lib/disk/disk.h"
 #include "lib/record/batch.h"
 #include "lib/record/compressed.h"
-#include "store/disk/disk.h"
 #include "store/log/debt.h"
 
 struct damage;	/* damage.h */

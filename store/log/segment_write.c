@@ -1,5 +1,5 @@
 /* Gets an append's bytes into the files of the active segment, now or later. */
-#include "store/disk/spool.h"
+#include "lib/disk/spool.h"
 #include "store/log/segment.h"
 
 /* A longer append is about as cheap to write as to spool. */

@@ -21,7 +21,7 @@
 #ifndef TOPICFS_TIER_CACHE_H
 #define TOPICFS_TIER_CACHE_H
 
-#include "store/disk/disk.h"
+#include "lib/disk/disk.h"
 #include "store/tier/manifest.h"
 
 /* The bound for objects, including those in flight. Only a single larger batch can exceed it. */

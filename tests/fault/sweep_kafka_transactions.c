@@ -9,10 +9,10 @@
  * succeed unless the power was lost before the commit was acknowledged. Afterwards, exactly the
  * committed transactions must be present, in both topics and in the offset.
  */
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_topics.h"
 #include "daemon/kafka/connection.h"
 #include "lib/record/record_wire.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_topics.h"
 #include "tests/lib/fixtures/add_original.h"
 #include "tests/lib/fixtures/part.h"
 #include "tests/sim/lib/simmount.h"

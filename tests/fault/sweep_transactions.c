@@ -9,9 +9,9 @@
  *
  * In a large transaction, two long records for the input topic put the others in different slices.
  */
-#include "daemon/core/backend/backend_groups.h"
-#include "daemon/core/backend/backend_topics.h"
-#include "daemon/core/backend/backend_transactions.h"
+#include "shared/backend/backend_groups.h"
+#include "shared/backend/backend_topics.h"
+#include "shared/backend/backend_transactions.h"
 #include "tests/lib/fixtures/part.h"
 #include "tests/sim/lib/simmount.h"
 

@@ -6,8 +6,8 @@
 #include "tests/sim/lib/simmemory.h"
 #include "tests/sim/lib/simmount.h"
 
-#include "daemon/core/backend/backend_topics.h"
 #include "fusefs/read/window.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 #include <fcntl.h>

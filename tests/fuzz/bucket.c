@@ -1,7 +1,7 @@
 /* Everything that the object store's client and server parse. */
 #include "programs/bucket/aws/profile.h"
 #include "programs/bucket/aws/s3_text.h"
-#include "programs/bucket/core/message.h"
+#include "shared/bucket/message.h"
 #include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>

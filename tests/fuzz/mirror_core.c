@@ -1,6 +1,6 @@
 /* The messages between a broker and topicfs-mirror, their rows, and a link's settings. */
-#include "programs/mirror/core/link_settings.h"
-#include "programs/mirror/core/mirror_message.h"
+#include "shared/mirror/link_settings.h"
+#include "shared/mirror/mirror_message.h"
 #include "tests/lib/fixtures/fuzz.h"
 
 static void check_message(const uint8_t *data, size_t len)

@@ -8,7 +8,7 @@ fuzz_TESTS := $(addprefix tests/fuzz/, batch.c broker_config.c checkpoint.c copy
 	wire_compressed.c mirror_core.c mirror_source.c policy.c health.c report.c key_file.c \
 	websocket.c event_id.c fs_wire.c spool.c key_times.c redrive.c)
 # Individual decoders, listed here because building their whole folders with clang is slow.
-fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c daemon/core/backend/view.c \
+fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c shared/backend/view.c \
 	programs/http/message.c programs/http/filter/filter_match.c \
 	programs/http/filter/filter_parse.c programs/http/consume/event_id.c \
 	programs/http/consume/offsets.c fusefs/write/schema_text.c lib/net/frame.c \

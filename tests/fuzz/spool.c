@@ -7,7 +7,7 @@
  * Without patches, a replay completes every file. With them, it may append anything to a file, but
  * never changes an earlier byte, and never appends more than the mapping holds.
  */
-#include "store/disk/spool.h"
+#include "lib/disk/spool.h"
 #include "lib/base/hash.h"
 #include "tests/lib/fixtures/fuzz.h"
 #include "tests/sim/lib/simdisk.h"

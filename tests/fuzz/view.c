@@ -1,5 +1,5 @@
 /* Names below a topic: what is understood can be written in one way, which is understood alike. */
-#include "daemon/core/backend/view.h"
+#include "shared/backend/view.h"
 #include "fusefs/groups/stream_name.h"
 #include "lib/base/limits.h"
 #include "lib/base/rfc3339.h"

@@ -2,7 +2,7 @@
  * a shortage of memory, and the size of a read. That size must not change what is decoded. */
 #include "lib/protocol/websocket.h"
 
-#include "programs/client/mux.h"
+#include "shared/client/mux.h"
 #include "tests/lib/fixtures/fuzz.h"
 
 #include <errno.h>

@@ -27,7 +27,7 @@ def as_options(*settings):
 
 
 class Client:
-    """Runs programs/bucket/client with these broker settings; see tests/mount/bucket_tool.c."""
+    """Runs daemon/bucket with these broker settings; see tests/mount/bucket_tool.c."""
 
     def __init__(self, *settings, env=None, under=()):
         self.process = subprocess.Popen(

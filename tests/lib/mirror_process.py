@@ -1,4 +1,4 @@
-"""Runs topicfs-mirror and plays the broker's side of programs/mirror/core/mirror_message.h."""
+"""Runs topicfs-mirror and plays the broker's side of shared/mirror/mirror_message.h."""
 import collections
 import contextlib
 import dataclasses

@@ -8,8 +8,8 @@
  *
  * A result is the line "ID ERRNO HAS_MORE OBJECT_LEN LEN WHY", followed by LEN bytes.
  */
+#include "daemon/bucket/client.h"
 #include "daemon/config/config.h"
-#include "programs/bucket/client/client.h"
 
 #include <inttypes.h>
 #include <poll.h>

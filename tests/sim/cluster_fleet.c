@@ -2,7 +2,7 @@
  * Tests the fleet (tests/sim/lib/simmount_fleet.h) with independent brokers. The same seed must
  * reproduce the same run, and each broker must keep all acknowledged changes however it is stopped.
  */
-#include "daemon/core/backend/backend_topics.h"
+#include "shared/backend/backend_topics.h"
 #include "tests/sim/lib/simmount_fleet.h"
 
 #include <linux/fuse.h>

@@ -19,10 +19,10 @@
 #ifndef TOPICFS_DAEMON_COORDINATOR_H
 #define TOPICFS_DAEMON_COORDINATOR_H
 
-#include "daemon/core/backend/backend_groups.h"
 #include "lib/base/name.h"
 #include "lib/base/word.h"
 #include "raft/metadata/metadata.h"
+#include "shared/backend/backend_groups.h"
 
 struct host;
 struct coordinator;

@@ -13,8 +13,8 @@
 #ifndef TOPICFS_DAEMON_PRODUCERS_H
 #define TOPICFS_DAEMON_PRODUCERS_H
 
-#include "daemon/core/backend/backend_producers.h"
 #include "daemon/core/host.h"
+#include "shared/backend/backend_producers.h"
 
 #define PRODUCERS_TOPIC "__transaction_state"
 

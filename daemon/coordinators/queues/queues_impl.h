@@ -16,8 +16,8 @@
 #include "daemon/coordinators/core/queue_request.h"
 #include "daemon/coordinators/groups/status/coordinator_watch.h"
 #include "daemon/coordinators/queues/queues.h"
-#include "daemon/core/backend/backend_queues.h"
 #include "lib/base/identity.h"
+#include "shared/backend/backend_queues.h"
 
 /* Acknowledgments by the next read are stored this much later, together. */
 #define QUEUE_STORE_MS 1

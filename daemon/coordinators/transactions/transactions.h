@@ -19,8 +19,8 @@
 #ifndef TOPICFS_DAEMON_TRANSACTIONS_H
 #define TOPICFS_DAEMON_TRANSACTIONS_H
 
-#include "daemon/core/backend/backend_transactions.h"
 #include "daemon/core/tenure.h"
+#include "shared/backend/backend_transactions.h"
 
 struct hold_message;
 struct transactions; /* one shard */

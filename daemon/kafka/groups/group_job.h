@@ -14,10 +14,10 @@
 #define TOPICFS_DAEMON_KAFKA_GROUP_JOB_H
 
 #include "daemon/coordinators/groups/members/coordinator_roster.h"
-#include "daemon/core/callers/caller.h"
 #include "daemon/kafka/forward.h"
 #include "daemon/kafka/groups.h"
 #include "daemon/kafka/state_turn.h"
+#include "shared/callers/caller.h"
 
 /* Not one of Kafka's errors: the result is discarded, and `serve` runs again. */
 #define ERROR_WAIT (-2)

@@ -8,10 +8,10 @@
 #include "daemon/kafka/share/share_items.h"
 
 #include "daemon/coordinators/queues/queues.h"
-#include "daemon/core/backend/backend_queues.h"
 #include "daemon/kafka/front.h"
 #include "daemon/kafka/share/share_group.h"
 #include "lib/record/record_wire.h"
+#include "shared/backend/backend_queues.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Lists the snapshots and claims in an object store, and reads them. */
 #include "daemon/tiering/backup/backup.h"
 
-#include "programs/bucket/client/client.h"
+#include "daemon/bucket/client.h"
 
 #include <errno.h>
 #include <stdio.h>

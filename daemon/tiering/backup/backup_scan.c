@@ -4,8 +4,8 @@
  */
 #include "daemon/tiering/backup/backup.h"
 
+#include "daemon/bucket/client.h"
 #include "lib/base/hash.h"
-#include "programs/bucket/client/client.h"
 
 #include <errno.h>
 #include <stdio.h>

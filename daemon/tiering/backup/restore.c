@@ -13,9 +13,9 @@
 #include "daemon/config/commands.h"
 #include "raft/metalog/metalog_impl.h"
 
+#include "daemon/bucket/client.h"
 #include "lib/base/log.h"
 #include "lib/io/disk.h"
-#include "programs/bucket/client/client.h"
 #include "store/replica/copy.h"
 
 #include <ctype.h>

@@ -1,7 +1,7 @@
 #include "programs/bucket/aws/s3_text.h"
 
 #include "lib/base/word_parse.h"
-#include "programs/bucket/core/message.h"
+#include "shared/bucket/message.h"
 
 #include <curl/curl.h>
 #include <errno.h>

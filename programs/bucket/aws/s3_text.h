@@ -2,7 +2,7 @@
 #ifndef TOPICFS_BUCKET_S3_TEXT_H
 #define TOPICFS_BUCKET_S3_TEXT_H
 
-#include "programs/bucket/core/settings.h"
+#include "shared/bucket/settings.h"
 
 #define S3_ORIGIN_LEN (BUCKET_TEXT_MAX + BUCKET_NAME_MAX + 2)
 #define S3_TOKEN_LEN 4096

@@ -14,8 +14,8 @@
 #define TOPICFS_BUCKET_CREDENTIALS_H
 
 #include "programs/bucket/aws/profile.h"
-#include "programs/bucket/core/settings.h"
 #include "programs/bucket/server/job.h"
+#include "shared/bucket/settings.h"
 
 #include <limits.h>
 #include <pthread.h>

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_BUCKET_JOB_H
 #define TOPICFS_BUCKET_JOB_H
 
-#include "programs/bucket/core/message.h"
+#include "shared/bucket/message.h"
 
 struct job {
 	int fd; /* the client's connection, which becomes readable only if the client cancels */

@@ -1,14 +1,14 @@
 /*
  * topicfs-bucket performs the object store requests of one broker or tool, which starts it
- * (programs/bucket/client/process.h). It receives connections on a control socket and serves each
+ * (daemon/bucket/process.h). It receives connections on a control socket and serves each
  * one on a thread of its own, with blocking calls. It exits when the control socket closes.
  */
 #include "lib/io/bundle.h"
 #include "lib/io/priority.h"
 #include "lib/io/transfer.h"
-#include "programs/bucket/core/settings.h"
 #include "programs/bucket/server/directory.h"
 #include "programs/bucket/server/s3.h"
+#include "shared/bucket/settings.h"
 
 #include <errno.h>
 #include <fcntl.h>

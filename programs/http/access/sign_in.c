@@ -1,9 +1,9 @@
 /* Lets the console sign in through the OIDC provider. The gateway makes the token requests, so the
  * provider needs no CORS settings and the console talks only to its own origin. */
 #include "lib/record/json_tree.h"
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
 #include "programs/security/provider.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <stdlib.h>

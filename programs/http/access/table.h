@@ -10,8 +10,8 @@
 
 #include "lib/base/limits.h"
 #include "lib/base/sentence.h"
-#include "programs/client/text.h"
 #include "programs/http/request.h"
+#include "shared/client/text.h"
 
 /* The longest string in a body, which is a password. */
 #define TABLE_STRING_MAX 512U

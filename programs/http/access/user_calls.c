@@ -2,10 +2,10 @@
 #include "lib/base/anonymous.h"
 #include "lib/base/hex.h"
 #include "lib/base/word_parse.h"
-#include "programs/client/usage.h"
 #include "programs/http/access/table.h"
 #include "programs/http/calls.h"
 #include "raft/metadata/access/user_change.h"
+#include "shared/client/usage.h"
 
 #include <sys/random.h>
 #include <unistd.h>

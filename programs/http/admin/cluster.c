@@ -1,8 +1,8 @@
 /* Endpoints for the state of the cluster: its brokers, operations, errors, metrics and health. */
 #include "lib/base/revision.h"
-#include "programs/client/liveness.h"
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
+#include "shared/client/liveness.h"
+#include "shared/client/text.h"
 
 #define ERRORS_DEFAULT 50U
 #define ERRORS_MAX 1000U

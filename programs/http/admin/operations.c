@@ -1,6 +1,6 @@
 /* Endpoints for work in progress: partition moves and open transactions. */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
+#include "shared/client/text.h"
 
 #include "lib/base/limits.h"
 #include "lib/base/name.h"

@@ -1,10 +1,10 @@
 /* The help texts and valid values of topic and link settings, from the broker's own tables. */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
+#include "shared/client/text.h"
 
 #include "lib/record/json_text.h"
-#include "programs/mirror/core/link_settings.h"
 #include "raft/metadata/topic_config.h"
+#include "shared/mirror/link_settings.h"
 
 #include <errno.h>
 

@@ -1,7 +1,7 @@
 /* Endpoints that list, describe, create, configure and delete topics. */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
 #include "programs/http/publish/append.h"
+#include "shared/client/text.h"
 
 #include "lib/base/name.h"
 #include "lib/base/word_parse.h"

@@ -1,6 +1,6 @@
 /* Endpoints that list, restore and purge deleted topics and groups. */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
+#include "shared/client/text.h"
 
 #include "lib/base/duration.h"
 #include "lib/base/name.h"

@@ -2,9 +2,9 @@
 
 #include "lib/base/clock.h"
 #include "lib/io/thread.h"
-#include "programs/client/usage.h"
-#include "programs/client/user.h"
 #include "programs/http/limits.h"
+#include "shared/client/usage.h"
+#include "shared/client/user.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,7 +3,6 @@
  * group member.
  */
 #include "lib/base/clock.h"
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
 #include "programs/http/consume/feed.h"
 #include "programs/http/consume/follow.h"
@@ -13,6 +12,7 @@
 #include "programs/http/groups/member.h"
 #include "programs/http/limits.h"
 #include "programs/http/message.h"
+#include "shared/client/text.h"
 
 #include "lib/base/duration.h"
 #include "lib/base/hash.h"

@@ -5,7 +5,7 @@
 #ifndef TOPICFS_HTTP_FEED_H
 #define TOPICFS_HTTP_FEED_H
 
-#include "programs/client/mount.h"
+#include "shared/client/mount.h"
 
 struct feed {
 	struct mount_file *file; /* NULL: closed */

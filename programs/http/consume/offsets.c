@@ -3,7 +3,7 @@
 #include "lib/base/limits.h"
 #include "lib/record/json_text.h"
 #include "lib/record/record_wire.h"
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 #ifndef TOPICFS_HTTP_OFFSETS_H
 #define TOPICFS_HTTP_OFFSETS_H
 
-#include "programs/client/mount.h"
+#include "shared/client/mount.h"
 
 /* A zeroed struct is empty. */
 struct offsets {

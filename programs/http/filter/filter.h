@@ -13,7 +13,7 @@
 #ifndef TOPICFS_HTTP_FILTER_H
 #define TOPICFS_HTTP_FILTER_H
 
-#include "programs/client/refusal.h"
+#include "shared/client/refusal.h"
 
 struct filter;
 

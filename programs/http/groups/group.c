@@ -1,8 +1,8 @@
 /*
  * Endpoints that describe consumer groups and commit offsets. See member.c for group members.
  */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
+#include "shared/client/text.h"
 
 #include "lib/base/limits.h"
 #include "lib/protocol/lag.h"

@@ -2,9 +2,9 @@
  * Endpoints that create, configure and delete a consumer group and reset its offsets. Except for
  * DELETE, they respond with the updated group.
  */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
 #include "programs/http/groups/member.h"
+#include "shared/client/text.h"
 
 #include "lib/base/limits.h"
 #include "lib/base/name.h"

@@ -9,8 +9,8 @@
  * If that fails, the gateway reads the files of each group. That is necessary if one of the
  * named groups is quarantined or has just been deleted.
  */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
+#include "shared/client/text.h"
 
 #include "lib/base/sort.h"
 #include "lib/base/word_parse.h"

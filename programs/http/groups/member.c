@@ -4,14 +4,14 @@
 #include "lib/base/limits.h"
 #include "lib/base/list.h"
 #include "lib/net/address.h"
-#include "programs/client/shares.h"
-#include "programs/client/text.h"
 #include "programs/http/consume/feed.h"
 #include "programs/http/consume/offsets.h"
 #include "programs/http/groups/committed.h"
 #include "programs/http/limits.h"
 #include "programs/http/message.h"
 #include "programs/http/server/conns.h"
+#include "shared/client/shares.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <fcntl.h>

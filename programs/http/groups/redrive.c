@@ -1,6 +1,6 @@
 /* Endpoints that start, follow and cancel the redrive of a dead-letter topic. */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
+#include "shared/client/text.h"
 
 #include "lib/base/limits.h"
 

@@ -1,7 +1,7 @@
 /* Endpoints that list, describe, create, configure and delete links. */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
 #include "programs/http/links/link_status.h"
+#include "shared/client/text.h"
 
 #include "lib/base/anonymous.h"
 #include "lib/base/name.h"

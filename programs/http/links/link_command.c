@@ -6,8 +6,8 @@
  * Only known commands and valid topic names are copied into that line. The write blocks only the
  * thread of its own connection.
  */
-#include "programs/client/text.h"
 #include "programs/http/calls.h"
+#include "shared/client/text.h"
 
 #include "lib/base/name.h"
 

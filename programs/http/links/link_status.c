@@ -1,6 +1,6 @@
 #include "programs/http/links/link_status.h"
 
-#include "programs/client/text.h"
+#include "shared/client/text.h"
 
 /* More than the number of states that a partition can have. */
 #define STATES_MAX 32U

@@ -5,9 +5,9 @@
 #include "lib/base/list.h"
 #include "lib/base/sort.h"
 #include "lib/base/word_parse.h"
-#include "programs/client/text.h"
 #include "programs/http/consume/feed.h"
 #include "programs/http/limits.h"
+#include "shared/client/text.h"
 
 #include <errno.h>
 #include <fcntl.h>

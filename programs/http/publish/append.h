@@ -18,9 +18,9 @@
 #ifndef TOPICFS_HTTP_APPEND_H
 #define TOPICFS_HTTP_APPEND_H
 
-#include "programs/client/mount.h"
-#include "programs/client/user.h"
 #include "programs/http/message.h"
+#include "shared/client/mount.h"
+#include "shared/client/user.h"
 
 #include <stdatomic.h>
 

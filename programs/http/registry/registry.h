@@ -7,8 +7,8 @@
 #ifndef TOPICFS_HTTP_REGISTRY_H
 #define TOPICFS_HTTP_REGISTRY_H
 
-#include "programs/client/text.h"
 #include "programs/http/request.h"
+#include "shared/client/text.h"
 
 enum registry_code {
 	REGISTRY_NO_SUBJECT = 40401,

@@ -1,9 +1,9 @@
 #include "programs/http/server/admission.h"
 
 #include "lib/base/clock.h"
-#include "programs/client/text.h"
-#include "programs/client/usage.h"
 #include "programs/http/calls.h"
+#include "shared/client/text.h"
+#include "shared/client/usage.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -4,9 +4,9 @@
 
 #include "lib/base/list.h"
 #include "lib/net/address.h"
-#include "programs/client/shares.h"
 #include "programs/http/publish/repeat.h"
 #include "programs/security/logins.h"
+#include "shared/client/shares.h"
 
 #include <pthread.h>
 #include <stdint.h>

@@ -8,13 +8,13 @@
  */
 #include "lib/base/clock.h"
 #include "lib/protocol/thin.h"
-#include "programs/client/liveness.h"
-#include "programs/client/mux.h"
-#include "programs/client/reporter.h"
 #include "programs/http/calls.h"
 #include "programs/http/limits.h"
 #include "programs/http/server/guard.h"
 #include "programs/http/server/upgrade.h"
+#include "shared/client/liveness.h"
+#include "shared/client/mux.h"
+#include "shared/client/reporter.h"
 
 #include <poll.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 #include "programs/http/server/guard.h"
 
 #include "lib/base/word.h"
-#include "programs/client/local_peer.h"
-#include "programs/client/reporter.h"
 #include "programs/http/limits.h"
 #include "programs/security/client_ca.h"
+#include "shared/client/local_peer.h"
+#include "shared/client/reporter.h"
 
 #include "lib/record/base64.h"
 

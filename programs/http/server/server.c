@@ -5,7 +5,6 @@
 #include "lib/base/log.h"
 #include "lib/base/word_parse.h"
 #include "lib/record/json_text.h"
-#include "programs/client/reporter.h"
 #include "programs/http/asset.h"
 #include "programs/http/calls.h"
 #include "programs/http/consume/follow.h"
@@ -19,6 +18,7 @@
 #include "programs/http/server/upgrade.h"
 #include "programs/security/certificate.h"
 #include "programs/security/link.h"
+#include "shared/client/reporter.h"
 
 #include <errno.h>
 #include <microhttpd.h>

@@ -14,8 +14,8 @@
 #ifndef TOPICFS_HTTP_SERVER_H
 #define TOPICFS_HTTP_SERVER_H
 
-#include "programs/client/program.h"
 #include "programs/http/request.h"
+#include "shared/client/program.h"
 
 struct server;
 

@@ -4,7 +4,7 @@
 
 #include "lib/base/buf.h"
 #include "lib/base/sentence.h"
-#include "programs/mirror/core/link_settings.h"
+#include "shared/mirror/link_settings.h"
 
 /* Fits any text setting other than a list, with its NUL. */
 #define SETTING_TEXT_LEN 1025

@@ -4,7 +4,7 @@
 #define TOPICFS_MIRROR_SERVER_SECURE_H
 
 #include "lib/base/sentence.h"
-#include "programs/mirror/core/link_settings.h"
+#include "shared/mirror/link_settings.h"
 
 #include <sys/types.h>
 

@@ -3,9 +3,9 @@
 #include "lib/base/word_parse.h"
 #include "lib/io/bundle.h"
 #include "lib/record/json_tree.h"
-#include "programs/mirror/core/mirror_message.h"
 #include "programs/mirror/server/secret.h"
 #include "programs/mirror/server/secure.h"
+#include "shared/mirror/mirror_message.h"
 
 #include <curl/curl.h>
 #include <errno.h>

@@ -11,7 +11,7 @@
 
 #include "lib/base/sentence.h"
 #include "lib/record/compressed.h"
-#include "programs/mirror/core/mirror_message.h"
+#include "shared/mirror/mirror_message.h"
 
 /* Offsets and timestamps stay below this magnitude, so their sums and differences cannot overflow.
  */

@@ -5,7 +5,7 @@
 
 #include "lib/base/buf.h"
 #include "lib/base/sentence.h"
-#include "programs/mirror/core/link_settings.h"
+#include "shared/mirror/link_settings.h"
 
 /* One login. It starts zeroed. */
 struct sasl {

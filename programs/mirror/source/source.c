@@ -1,7 +1,7 @@
 /* The broker's messages, the actions and the step; see source_impl.h. */
 #include "programs/mirror/source/source_impl.h"
 
-#include "programs/mirror/core/name_filter.h"
+#include "shared/mirror/name_filter.h"
 
 #include <errno.h>
 #include <stdlib.h>

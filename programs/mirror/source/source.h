@@ -1,6 +1,6 @@
 /*
  * The Kafka client that reads a link's source, without I/O, clock or randomness. It serves the
- * messages of programs/mirror/core/mirror_message.h. programs/mirror/server/ runs it on real
+ * messages of shared/mirror/mirror_message.h. programs/mirror/server/ runs it on real
  * sockets.
  *
  * A driver repeats these steps:
@@ -15,8 +15,8 @@
 #ifndef TOPICFS_MIRROR_SOURCE_H
 #define TOPICFS_MIRROR_SOURCE_H
 
-#include "programs/mirror/core/link_settings.h"
-#include "programs/mirror/core/mirror_message.h"
+#include "shared/mirror/link_settings.h"
+#include "shared/mirror/mirror_message.h"
 
 /* A connection's ID is never used again. No two open ones are equal modulo SOURCE_CONN_MAX. */
 #define SOURCE_CONN_MAX 8192U

@@ -77,7 +77,7 @@ struct metadata_link {
 	int64_t created_ms, changed_ms;
 	uint32_t uid, gid; /* of its creator, who owns its mirrors */
 	enum link_state state;
-	char *settings; /* owned; see programs/mirror/core/link_settings.h */
+	char *settings; /* owned; see shared/mirror/link_settings.h */
 	struct link_job job;
 };
 

@@ -1,4 +1,4 @@
-"""A client of the HTTP gateway's route for thin clients, independent of programs/client/mux.c."""
+"""A client of the HTTP gateway's route for thin clients, independent of shared/client/mux.c."""
 import base64
 import collections
 import contextlib

@@ -3,10 +3,10 @@
 #include "tests/sim/lib/simworkers.h"
 
 #include "daemon/cluster/cluster_impl.h"
-#include "daemon/core/backend/backend_topics.h"
 #include "raft/metalog/metalog.h"
 #include "raft/metalog/quorum.h"
 #include "replication/replica/part_replica.h"
+#include "shared/backend/backend_topics.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "tests/sim/lib/simdisk_impl.h"
 
 #include "lib/base/hash.h"
-#include "store/disk/spool.h"
+#include "lib/disk/spool.h"
 
 #include <errno.h>
 #include <stdio.h>

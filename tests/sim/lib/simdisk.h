@@ -17,7 +17,7 @@
 #define TOPICFS_TESTS_SIMDISK_H
 
 #include "lib/base/buf.h"
-#include "store/disk/disk.h"
+#include "lib/disk/disk.h"
 
 struct simdisk;
 

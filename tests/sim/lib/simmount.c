@@ -1,11 +1,11 @@
 #include "tests/sim/lib/simmount.h"
 
 #include "daemon/config/commands.h"
-#include "daemon/core/callers/caller.h"
 #include "daemon/process/notifier.h"
 #include "daemon/process/wake_set.h"
 #include "fusefs/session.h"
 #include "lib/io/disk.h"
+#include "shared/callers/caller.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 #include "tests/sim/lib/simcluster.h"
 
-#include "daemon/core/backend/backend_transactions.h"
+#include "shared/backend/backend_transactions.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-#include "daemon/core/backend/backend_topics.h"
+#include "shared/backend/backend_topics.h"
 #include "tests/sim/lib/simworld_impl.h"
 
 #include <errno.h>

@@ -3,8 +3,8 @@
 #include "tests/sim/lib/simdamage.h"
 #include "tests/sim/mixed/mix.h"
 
-#include "daemon/core/backend/backend_transactions.h"
 #include "replication/replica/part_fitness.h"
+#include "shared/backend/backend_transactions.h"
 #include "store/log/segment.h"
 #include "store/store_impl.h"
 

@@ -1,7 +1,7 @@
 #include "tests/sim/tier/simbucket.h"
 
 #include "lib/base/hash.h"
-#include "programs/bucket/core/message.h"
+#include "shared/bucket/message.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>

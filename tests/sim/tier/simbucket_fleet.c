@@ -1,6 +1,6 @@
-/* Replaces programs/bucket/client at link time, so that the brokers of a fleet use the model store.
+/* Replaces daemon/bucket at link time, so that the brokers of a fleet use the model store.
  */
-#include "programs/bucket/client/client.h"
+#include "daemon/bucket/client.h"
 #include "tests/sim/lib/simmount_fleet.h"
 
 #include <errno.h>

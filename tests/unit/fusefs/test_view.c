@@ -1,5 +1,5 @@
 /* Every form of the names of a topic's views, and what must not resolve. */
-#include "daemon/core/backend/view.h"
+#include "shared/backend/view.h"
 
 #include <errno.h>
 #include <setjmp.h>

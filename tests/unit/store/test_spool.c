@@ -1,6 +1,6 @@
 /* Tests spooled appends. sweep_store.c and sweep_copy.c in tests/fault cover crashes at each call.
  */
-#include "store/disk/spool.h"
+#include "lib/disk/spool.h"
 #include "store/jobs/erase.h"
 #include "store/log/segment.h"
 #include "store/replica/copy.h"

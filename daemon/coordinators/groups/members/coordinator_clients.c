@@ -1,7 +1,7 @@
 /* Gives the requests of Kafka clients access to groups. */
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
-#include "daemon/core/callers/caller.h"
+#include "shared/callers/caller.h"
 
 #include <errno.h>
 

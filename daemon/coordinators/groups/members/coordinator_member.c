@@ -3,7 +3,7 @@
  */
 #include "daemon/coordinators/groups/coordinator_impl.h"
 
-#include "daemon/core/callers/caller.h"
+#include "shared/callers/caller.h"
 
 #include <errno.h>
 #include <stdio.h>

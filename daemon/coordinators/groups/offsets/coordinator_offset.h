@@ -3,7 +3,7 @@
 #define TOPICFS_DAEMON_COORDINATOR_OFFSET_H
 
 #include "daemon/coordinators/groups/coordinator_impl.h"
-#include "daemon/core/backend/view.h"
+#include "shared/backend/view.h"
 
 /* The last offset for a partition wins. */
 struct pending {

@@ -6,9 +6,9 @@
  */
 #include "daemon/coordinators/groups/status/coordinator_watch.h"
 
-#include "daemon/core/backend/backend_access.h"
-#include "daemon/core/callers/session_process.h"
 #include "lib/protocol/group_list.h"
+#include "shared/backend/backend_access.h"
+#include "shared/callers/session_process.h"
 
 #include <errno.h>
 

@@ -1,8 +1,8 @@
 /*
  * An overlay shows every change that is made through it, and makes none below.
  */
+#include "lib/disk/overlay.h"
 #include "lib/io/disk.h"
-#include "store/disk/overlay.h"
 
 #include <errno.h>
 #include <setjmp.h>
