@@ -4,7 +4,7 @@
  * A name never changes. Within a level, `health` prints the conditions in the order of this table,
  * so a cause belongs above its effects. The numbers are neither stored nor sent.
  *
- * tests/mount/operations/health_table.py checks that each name has a row in troubleshooting.md, a
+ * tests/mount/operations/health_table.py checks that each name has a row in health.md, a
  * rule in examples/prometheus-alerts.yml, and a test that sees it appear and clear.
  */
 #ifndef TOPICFS_DAEMON_HEALTH_CONDITIONS_H

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# Each condition of `health` has an entry in troubleshooting.md, an alert rule, and a test that sees
+# Each condition of `health` has an entry in health.md, an alert rule, and a test that sees
 # it appear and clear. A new broker has no problem.
 import cases
 
@@ -21,9 +21,9 @@ with Broker():
     assert_eq([], [p for p in problems() if p.name != "disk-used"])
 assert levels
 
-manual = text_of(SOURCE + "/docs/operations/troubleshooting.md")
-entries = re.findall(r"^\| `([a-z-]+)` \|", manual.split("\n## ")[1], re.M)
-assert_eq(sorted(levels), sorted(entries), "the entries in troubleshooting.md")
+manual = text_of(SOURCE + "/docs/internals/health.md")
+entries = re.findall(r"^\| `([a-z-]+)` \|", manual, re.M)
+assert_eq(sorted(levels), sorted(entries), "the entries in health.md")
 
 # A rule either selects the name, or is preceded by the comment "# health: NAME".
 rules = text_of(SOURCE + "/examples/prometheus-alerts.yml")
