@@ -115,6 +115,11 @@ class Browser:
     def go(self, where: str = "") -> None:
         self._ask("POST", "/url", {"url": self.base + where})
 
+    def leave(self) -> None:
+        """Leaves the console, which then sends no more requests. For another page of the server,
+        the browser would request /favicon.ico later, when the server may have stopped."""
+        self._ask("POST", "/url", {"url": "about:blank"})
+
     def reload(self) -> None:
         self._ask("POST", "/refresh", {})
 

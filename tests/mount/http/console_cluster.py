@@ -137,4 +137,4 @@ with Cluster("--set", "request.timeout.ms=3000") as cluster:
             since = wait_until(lambda: page.js(taken), 60)
             wait_until(lambda: page.js(taken) > since, 60)
             assert_eq(errors, last.read("errors"))
-            page.go("livez")
+            page.leave()

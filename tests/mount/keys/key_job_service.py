@@ -76,4 +76,4 @@ with Broker(), Browser(int(address.split(":")[1])) as page:
         page.click("Scan instead")
         page.see("2 records found in 3 scanned")
         page.miss("finds only plain keys")
-        page.js("location = 'about:blank'")
+        page.leave()
