@@ -39,6 +39,7 @@ class Faults:
         self.programs, self.rng = programs, rng
         self.cluster = programs.cluster
         self.links = Links(self.cluster)
+        self.kills: list[float] = []
 
     def leader(self) -> Node:
         """Returns the leader of some partition, or any broker if no leader is known."""
@@ -70,6 +71,7 @@ class Faults:
     def kill(self, *nodes: Node) -> None:
         say(f"killed: {[node.number for node in nodes]}")
         for node in nodes:
+            self.kills.append(time.monotonic())
             node.kill()
             self.wait(1)
         self.wait(2)
@@ -89,6 +91,7 @@ class Faults:
     def kill_beside_held(self, held: Node, node: Node) -> None:
         say(f"held: [{held.number}], killed: [{node.number}]")
         os.kill(held.pid, signal.SIGSTOP)
+        self.kills.append(time.monotonic())
         node.kill()
         self.wait(4)
         os.kill(held.pid, signal.SIGCONT)
@@ -165,9 +168,9 @@ def wait_whole(programs: Run) -> float:
     return wait_until(lambda: whole_since(programs), WHOLE_S, "all are in sync")
 
 
-def gone(node: Node) -> list[tuple[float, int]]:
-    """Returns (time, node ID) for each session start, session end and ISR removal in the metadata
-    log."""
+def gone(node: Node, replicas: list[list[int]], kills: list[float]) -> list[tuple[float, int]]:
+    """Returns (time, node ID) for each end of a session in the metadata log. A broker that has left
+    the ISR asks its members for the end, so it is included only from the next kill on."""
     skew = time.time() - time.monotonic()
     found = []
     for name in sorted(os.listdir(f"{node.data}/__cluster_metadata-0")):
@@ -175,13 +178,20 @@ def gone(node: Node) -> list[tuple[float, int]]:
             continue
         said = run(TOPICFS, "dump", f"{node.data}/__cluster_metadata-0/{name}", cwd="/")
         for command in map(json.loads, said.splitlines()):
-            kind, at = command.get("kind"), command.get("time", 0) / 1000 - skew
-            if kind in ("join", "down"):
+            at = command.get("time", 0) / 1000 - skew
+            if command.get("kind") == "down":
                 found.append((at, command["node"]))
-            elif kind == "insync":
-                found += [(at, change["node"]) for change in command["changes"]
-                          if change["change"] == "drop"]
-    return sorted(found)
+            next_kill = min((kill for kill in kills if kill > at), default=float("inf"))
+            found += [(next_kill, number) for change in command.get("changes", ())
+                      for number in dropped(change, replicas[change["partition"]])]
+    return found
+
+
+def dropped(change: dict, replicas: list[int]) -> list[int]:
+    """Returns the brokers that a change leaves outside the ISR."""
+    if change["change"] == "quorum":
+        return [number for i, number in enumerate(replicas) if not change["members"] >> i & 1]
+    return [change["node"]] if change["change"] == "drop" else []
 
 
 def spans(wholes: list[float], ends: list[float]) -> list[tuple[float, float]]:
@@ -222,6 +232,9 @@ def meet(programs: Run, faults: Faults, history: History) -> tuple[list[float], 
             # TCP backs off, so it may take as long again to retransmit the lost packets.
             if time.monotonic() - began > LAG_S / 2:
                 alone.append(began + LAG_S)
+            # A request may wait through several short faults in a row.
+            if time.monotonic() - wholes[-1] > LAG_S / 2:
+                alone.append(wholes[-1] + LAG_S)
             if faults.rng.randrange(2) or fault == faults.fill:
                 wholes.append(wait_whole(programs))
         wholes.append(wait_whole(programs))
@@ -258,7 +271,10 @@ def one_minute(seed: int) -> None:
                               b"num.partitions=%d\nsegment.bytes=65536\n" % PARTITIONS)
             wholes, alone = meet(programs, faults, history)
             history.final = {node.number: final(programs, node) for node in cluster}
-        ends = gone(cluster[1]) + [(at, number) for at in alone for number in NODES]
+            replicas = [list(map(int, part["replicas"].split(",")))
+                        for part in cluster[1].status(programs.topic)]
+        ends = gone(cluster[1], replicas, faults.kills)
+        ends += [(at, number) for at in alone for number in NODES]
         history.in_sync = {number: spans(wholes, sorted(at for at, who in ends if who == number))
                            for number in NODES}
         for node in cluster:
