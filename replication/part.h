@@ -514,7 +514,7 @@ int64_t part_recovery_start(struct be_partition *p);
 /* Whether the start and end offsets are known without opening the log. */
 bool part_has_ends(struct be_partition *p);
 /* A counter that rises when a remote partition is found to have a new leader, which may have lost
- * the end of the log. It also rises when reads move from a local replica to the leader. */
+ * the end of the log. It also rises when reads move to or from a local replica. */
 uint64_t parts_far_leaders(const struct parts *all);
 /* The leader epoch of a remote partition; no record in its view has a higher one. -1 if the epoch
  * is unknown or the partition is read locally. */

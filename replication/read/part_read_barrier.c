@@ -14,12 +14,15 @@
  * that a pause of this process does not cause a timeout. */
 static bool has_timed_out(const struct parts *all, unsigned since)
 {
-	return all->tended_cnt - since >= all->lag_ms / PARTS_TEND_MS;
+	/* The first check can follow at once. */
+	return (all->tended_cnt - since - 1LL) * PARTS_TEND_MS >= all->lag_ms;
 }
 
+/* If the leader's own sync raises the high watermark, the view follows at the end of the round. */
 bool part_is_sure(const struct part_replica *pr)
 {
-	return !pr->part->log || pr->part->far || pr->is_given_up || !replica_is_unsure(&pr->r);
+	return !pr->part->log || pr->part->far || pr->is_given_up ||
+	       (!replica_is_unsure(&pr->r) && pr->seen >= pr->r.promised);
 }
 
 bool part_sure_awaits(const struct part_replica *pr, int64_t end)

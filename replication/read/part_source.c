@@ -141,6 +141,7 @@ void part_source_step(struct part_replica *pr)
 			read_remotely(pr, true);
 	} else if (can_read_locally(pr)) {
 		part_far_free(p);
+		all->far_leaders++;
 		/* Only the local log can show that committed offsets are past its end. */
 		pr->was_settled = false;
 		all->events.on_risen(all->events.ctx, p, true);

@@ -240,6 +240,77 @@ static void a_pause_does_not_fail_remote_reads(struct program *p)
 	UNTIL(p, waits->is_done);
 }
 
+static void open_followed(struct program *p, unsigned broker, const char *suffix, int flags)
+{
+	char name[16];
+
+	snprintf(name, sizeof(name), "%u%s", followed, suffix);
+	MUST(p, !program_open(p, &p->c->fleet.v[broker], TOPIC, name, flags));
+}
+
+/* The record is acknowledged, but cannot be committed for a while. */
+static void write_uncommitted(struct program *p)
+{
+	fleet_slow_disk(&p->c->fleet.v[healthy], 5000);
+	fleet_slow_disk(&p->c->fleet.v[other], 5000);
+	open_followed(p, healthy, "", O_WRONLY);
+	MUST(p, !program_write(p, "c\n", 2));
+}
+
+/* The request holds a lease, so only the read barrier delays it. */
+static void stat_waits_for_the_whole_lag_time(struct program *p)
+{
+	int64_t began_us;
+
+	write_uncommitted(p);
+	open_followed(p, slow, "", O_RDONLY);
+	MUST(p, program_read_len(p, 0, 1) == 1);
+	script_isolate(p->c, slow, true);
+	began_us = p->c->fleet.now_us;
+	MUST(p, program_size(p) == 2);
+	MUST(p, p->c->fleet.now_us - began_us >= cluster_of(p, slow)->host->parts->lag_ms * 1000);
+}
+
+static void reconnect(struct program *p)
+{
+	program_sleep(p, 10000);
+	script_isolate(p->c, slow, false);
+}
+
+/* The request arrives while the replica is read remotely, and continues when it is in sync. */
+static void a_rejoined_broker_shows_no_old_end(struct program *p)
+{
+	pause_and_store(p);
+	UNTIL(p, !is_paused(p));
+	program_sleep(p, SETTLE_US);
+	UNTIL(p, !cluster_of(p, healthy)->probes.probation_cnt);
+	script_cut(p->c, other, slow, true);
+	UNTIL(p, is_member(p, followed));
+	write_uncommitted(p);
+	simcluster_program(p->c, reconnect, 0);
+	open_followed(p, slow, "@0..", O_RDONLY);
+	MUST(p, program_read(p, 0) == 6);
+}
+
+/* The pause lets the leader's sync complete in the round in which the request arrives. */
+static void a_remote_reader_sees_a_write_that_was_just_synced(struct program *p)
+{
+	keep_replicas(p, 1);
+	for (int64_t size = 4; size < 200; size += 2) {
+		struct open_file file;
+
+		open_followed(p, slow, "", O_RDONLY);
+		file = program_put_aside(p);
+		open_followed(p, healthy, "", O_WRONLY);
+		MUST(p, !program_write(p, "c\n", 2));
+		program_sleep(p, (int64_t)program_rnd(p, 500));
+		fleet_hold(&p->c->fleet.v[healthy], 0, 2000);
+		p->b = &p->c->fleet.v[slow];
+		program_take_up(p, &file);
+		MUST(p, program_size(p) == size);
+	}
+}
+
 static void loader(struct program *p)
 {
 	for (unsigned i = 0; i < 40; i++)
@@ -289,6 +360,9 @@ static const struct script all[] = {
 	RULE(a_recovered_broker_replaces_a_paused_one, 3),
 	RULE(a_planned_stop_ends_a_probation, 3),
 	RULE(a_pause_does_not_fail_remote_reads, 3),
+	RULE(stat_waits_for_the_whole_lag_time, 3),
+	RULE(a_rejoined_broker_shows_no_old_end, 3),
+	RULE(a_remote_reader_sees_a_write_that_was_just_synced, 3),
 	RULE(full_load_is_no_reason, 3),
 	RULE(slow_links_everywhere_are_no_reason, 3),
 	RULE(a_slow_drive_is_no_reason, 3),
