@@ -148,6 +148,7 @@ void fs_attr_size(struct stat *st, uint64_t size)
 static void get_attr(struct fs *fs, const struct where *w, uint32_t uid, bool renders_text,
 		     struct stat *ret)
 {
+	struct read_ctx *rc = fs->request ? fs_reading(fs->request, true) : READ_NOW;
 	struct stat st = { .st_ino = node_ino(w), .st_nlink = 1, .st_blksize = 128 * 1024 };
 
 	fs_attr_owner(fs, w, &st);
@@ -170,10 +171,10 @@ static void get_attr(struct fs *fs, const struct where *w, uint32_t uid, bool re
 		fs_attr_size(&st, range_size(w->node->ranges));
 	} else if (w->kind == NODE_PRODUCER) {
 		/* wait_for_log() has already reported any error. */
-		if (producer_file_attr(fs, w, &st))
+		if (producer_file_attr(rc, fs, w, &st))
 			st.st_size = 0;
 	} else if (!node_appends(w->kind) && w->kind != NODE_STREAM && w->kind != NODE_GROUP_LIST) {
-		fs_attr_size(&st, renders_text ? text_len(fs, w, uid) : 0);
+		fs_attr_size(&st, renders_text ? text_len(rc, fs, w, uid) : 0);
 		if (w->kind == NODE_METRICS || w->kind == NODE_ERRORS || node_is_gathered(w->kind))
 			set_ms(&st.st_mtim, be_now_ms(fs->host));
 	}

@@ -47,8 +47,8 @@ struct file_ops {
 
 	/* ---- Opening and closing ---- */
 	/* Returns 0 or an errno with why. After -EAGAIN or -EINPROGRESS the request is retried. */
-	int (*open)(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		    struct be_why *why);
+	int (*open)(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		    struct be_caller *c, struct be_why *why);
 	/* Schedules the retry after open() has returned -EINPROGRESS. */
 	void (*retry_open)(struct fs_req *req);
 	/* Handles close() of one descriptor. Default: success. */
@@ -71,7 +71,7 @@ struct file_ops {
 	/* A parked write or fsync has its result, and is about to be answered. */
 	void (*synced)(struct handle *h, int err);
 	/* Whether a read would return without waiting. Default: true. */
-	bool (*is_readable)(struct fs *fs, struct handle *h);
+	bool (*is_readable)(struct read_ctx *rc, struct fs *fs, struct handle *h);
 	/* By default, ops_file.c answers these two from local state. */
 	void (*poll)(struct fs *fs, struct fs_req *req, struct handle *h);
 	void (*lseek)(struct fs *fs, struct fs_req *req, struct handle *h);
@@ -80,7 +80,7 @@ struct file_ops {
 	/* Returns true if it has forwarded the read. */
 	bool (*forward_read)(struct file_read *rd);
 	/* Opens the logs before the first read after restore(). Returns 0, -EAGAIN or an errno. */
-	int (*reopen)(struct handle *h, struct be_why *why);
+	int (*reopen)(struct read_ctx *rc, struct handle *h, struct be_why *why);
 	/* One attempt, which replies or parks. Required if the kind uses consume_read(). */
 	void (*try_read)(struct file_read *rd);
 	/* Both are required if the kind calls range_open() (read/range.h). The first replaces

@@ -209,22 +209,20 @@ void unpark(struct fs *fs, struct parked *p)
 
 static void retry_read(struct parked *p)
 {
-	consume_read(&(struct file_read){ p->fs, p->req, p->h, p->size, p->off, p->flags, p });
+	consume_read(&(struct file_read){ p->fs, p->req, p->h, p->size, p->off, p->flags, p,
+					  fs_reading(p->req, true) });
 }
 
 /* Everything on the list is taken off first: who has to wait again joins the new one. */
 void fs_wake_list(struct fs *fs, struct list *waiting)
 {
 	struct list now;
-	uint64_t since;
 
 	if (list_is_empty(waiting))
 		return;
 	now = *waiting;
 	now.next->prev = now.prev->next = &now;
 	list_init(waiting);
-	/* For them it begins anew, whatever is being done. */
-	since = parts_begin(fs->parts, 0);
 	while (!list_is_empty(&now)) {
 		struct waiter *w = LIST_ENTRY(now.next, struct waiter, link);
 
@@ -240,10 +238,11 @@ void fs_wake_list(struct fs *fs, struct list *waiting)
 			struct parked *p = CONTAINER_OF(w, struct parked, wait);
 
 			ASSERT(p->magic == PARKED_MAGIC && p->kind == PARK_DATA);
+			/* For the reader, it begins anew. */
+			p->req->attempts.read.since = 0;
 			retry_read(p);
 		}
 	}
-	parts_begin(fs->parts, since);
 }
 
 static struct handle *member_of_feed(const struct list *feed)
@@ -446,7 +445,6 @@ void fs_on_group_deleted(struct fs *fs, struct be_group *g)
 void fs_on_done(struct fs *fs, struct completion *token, int err, const struct be_why *why)
 {
 	struct parked *p = CONTAINER_OF(token, struct parked, done);
-	uint64_t since;
 
 	PRE(token && p->magic == PARKED_MAGIC);
 	switch (p->kind) {
@@ -463,9 +461,7 @@ void fs_on_done(struct fs *fs, struct completion *token, int err, const struct b
 		}
 		p->kind = PARK_DATA;
 		p->tries++;
-		since = parts_begin(fs->parts, p->since);
 		retry_read(p);
-		parts_begin(fs->parts, since);
 		break;
 	case PARK_REDO:
 		redo_on_done(fs, p);

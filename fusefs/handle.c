@@ -96,12 +96,12 @@ void handle_set_ops(struct fs *fs, struct handle *h, const struct file_ops *ops,
 	h->priv = priv;
 }
 
-int handle_open_part(struct handle *h, struct be_why *why)
+int handle_open_part(struct read_ctx *rc, struct handle *h, struct be_why *why)
 {
 	if (h->kind != NODE_DATA || h->view.what == VIEW_ALL)
 		return 0;
 	h->part = h->key ? key_dir_part(h->key, h->topic) : h->topic->parts[h->view.partition];
-	return part_open(h->part, why);
+	return part_open(rc, h->part, why);
 }
 
 int handle_resume_part(struct handle *h)
@@ -112,16 +112,16 @@ int handle_resume_part(struct handle *h)
 	    h->view.partition >= h->topic->part_cnt)
 		return -EIO;
 	/* The first request that needs the log reports any error. */
-	if (handle_open_part(h, &why))
+	if (handle_open_part(READ_NOW, h, &why))
 		h->is_resumed = true;
 	return 0;
 }
 
-bool handle_is_readable(struct fs *fs, struct handle *h)
+bool handle_is_readable(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	/* Like a regular file, one that ends is always readable. */
 	return handle_is_gone(h) || h->options.until_end || h->options.take ||
-	       !h->ops->is_readable || h->ops->is_readable(fs, h);
+	       !h->ops->is_readable || h->ops->is_readable(rc, fs, h);
 }
 
 void handle_free(struct fs *fs, struct handle *h)

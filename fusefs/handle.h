@@ -146,11 +146,11 @@ void handle_free(struct fs *fs, struct handle *h);
 /* Releases the state of the file's current kind, and makes it a file of another kind. */
 void handle_set_ops(struct fs *fs, struct handle *h, const struct file_ops *ops, void *priv);
 /* Sets h->part if the file names one partition, and opens its log. 0 or an errno with why. */
-MUST_CHECK int handle_open_part(struct handle *h, struct be_why *why);
+MUST_CHECK int handle_open_part(struct read_ctx *rc, struct handle *h, struct be_why *why);
 /* The same after a restart, without waiting for the log. -EIO: there is no such partition. */
 MUST_CHECK int handle_resume_part(struct handle *h);
 /* Whether a read at the frontier would not wait. */
-bool handle_is_readable(struct fs *fs, struct handle *h);
+bool handle_is_readable(struct read_ctx *rc, struct fs *fs, struct handle *h);
 /* If the POLL asks for a notification, makes its transport the file's poller. */
 void handle_set_poller(struct fs_req *req, struct handle *h);
 /* Notifies the file's poller, if it has one. */

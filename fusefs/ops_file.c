@@ -98,7 +98,7 @@ int ops_begin_open(struct fs *fs, struct fs_req *req, struct handle *h, const st
 {
 	/* A reader finds its position here. */
 	bool is_reader = w->kind == NODE_DATA && !w->group && !h->can_write;
-	bool could_block = part_may_block(fs->parts, !is_reader || fs_must_block(req));
+	struct read_ctx *rc = fs_reading(req, !is_reader);
 	struct be_caller c;
 	int r;
 
@@ -106,8 +106,7 @@ int ops_begin_open(struct fs *fs, struct fs_req *req, struct handle *h, const st
 	h->ops = file_ops_choose(h, w->transaction);
 	r = file_memory_check_open(fs, h, why);
 	if (!r)
-		r = render_open(fs, h, &c) ? -ENOMEM : h->ops->open(fs, h, w, &c, why);
-	part_may_block(fs->parts, could_block);
+		r = render_open(fs, h, &c) ? -ENOMEM : h->ops->open(rc, fs, h, w, &c, why);
 	return r;
 }
 
@@ -298,7 +297,8 @@ void op_read(struct fs_req *req, struct handle *h)
 			req, -EPERM, h,
 			"a file that is open for appending cannot be mapped: open it read-only");
 	else if (h->can_read && h->ops->read)
-		h->ops->read(&(struct file_read){ fs, req, h, size, off, flags, NULL });
+		h->ops->read(&(struct file_read){ fs, req, h, size, off, flags, NULL,
+						  fs_reading(req, true) });
 	else
 		fs_reply_err(req, -EBADF);
 	file_memory_update(fs, req->in.fh);
@@ -493,7 +493,8 @@ void op_fsync(struct fs_req *req, struct handle *h)
 static bool waits_for_key(struct fs_req *req, const struct handle *h)
 {
 	if (!h->key || h->mode != READ_WINDOW || handle_is_gone(h) || fs_must_block(req) ||
-	    part_state(h->part) != PART_ONLINE || key_feed_poll(req->fs, h) != -EAGAIN)
+	    part_state(h->part) != PART_ONLINE ||
+	    key_feed_poll(fs_reading(req, true), req->fs, h) != -EAGAIN)
 		return false;
 	fs_redo(req);
 	return true;
@@ -515,7 +516,8 @@ void op_poll(struct fs_req *req, struct handle *h)
 	}
 	revents = h->can_write ? POLLOUT : 0;
 	other = is_other_reader(h, req->caller.pid);
-	if (h->can_read && (handle_is_readable(fs, h) || (other && h->frontier > 0)))
+	if (h->can_read &&
+	    (handle_is_readable(fs_reading(req, true), fs, h) || (other && h->frontier > 0)))
 		revents |= POLLIN;
 	/* Also where it is readable now: who asked for edges asks again only when it was told. */
 	if (req->in.flags & FS_POLL_NOTIFY && h->can_read && (h->topic || handle_is_consumer(h))) {
@@ -543,7 +545,8 @@ void op_lseek(struct fs_req *req, struct handle *h)
 		h->ops->lseek(req->fs, req, h);
 		return;
 	}
-	if (h->part && (h->is_resumed || h->part->far) && part_open(h->part, &why) == -EAGAIN) {
+	if (h->part && (h->is_resumed || h->part->far) &&
+	    part_open(fs_reading(req, true), h->part, &why) == -EAGAIN) {
 		fs_redo(req);
 		return;
 	}

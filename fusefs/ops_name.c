@@ -40,7 +40,7 @@
 static bool wait_for_producer(struct fs_req *req, const struct where *w)
 {
 	struct stat st;
-	int r = producer_file_attr(req->fs, w, &st);
+	int r = producer_file_attr(fs_reading(req, true), req->fs, w, &st);
 
 	if (r == -EAGAIN)
 		fs_redo(req);
@@ -65,7 +65,7 @@ static bool wait_for_log(struct fs_req *req, const struct where *w)
 	    w->node->view.partition >= w->topic->part_cnt)
 		return false;
 	p = w->topic->parts[w->node->view.partition];
-	r = part_open(p, &why);
+	r = part_open(fs_reading(req, true), p, &why);
 	/* With an old size, tar would silently archive only the start of the partition. */
 	if (r == -EHOSTUNREACH)
 		fs_refuse(req, r, w, NULL, "the size is unknown: %s", why.text);
@@ -143,7 +143,7 @@ static int look_up(struct fs *fs, struct fs_req *req, const struct where *dir, c
 		return 0;
 	}
 	if (dir->kind == NODE_PRODUCERS)
-		return producer_file_look_up(fs, dir, name, ret_id);
+		return producer_file_look_up(fs_reading(req, true), fs, dir, name, ret_id);
 	return new_file(fs, dir, name, ret_id);
 }
 

@@ -46,7 +46,6 @@ struct parked {
 	char *why;	       /* ... what the first one said. Owned */
 	enum part_until until; /* ... how safe all is to be that was appended */
 	unsigned tries;
-	uint64_t since; /* PARK_WARM: parts_begin() */
 	struct gathered gathered;
 	struct buf text; /* owned; the content of a link's file, or a command for the link */
 	int err;
@@ -80,6 +79,7 @@ struct file_read {
 	uint64_t off;
 	unsigned flags;
 	struct parked *p; /* NULL unless the request has waited before */
+	struct read_ctx *read;
 };
 
 /* Parks a request; NULL where there are too many (answered with ENOMEM already). */
@@ -100,6 +100,9 @@ void fs_redo(struct fs_req *req);
 void fs_redo_next_round(struct fs_req *req);
 /* Whether this attempt should wait for the disk, because a retry would fail or may not help. */
 bool fs_must_block(struct fs_req *req);
+/* The context of the request's reads, whose miss fs_redo() waits for. From now on they block if
+ * may_block or fs_must_block() is true. */
+struct read_ctx *fs_reading(struct fs_req *req, bool may_block);
 /* The same of what bring() brings: -EINPROGRESS, and the token comes back. */
 void fs_redo_after(struct fs_req *req, int (*bring)(void *ctx, struct completion *token),
 		   void *ctx);

@@ -39,9 +39,10 @@ static void redo_early(struct fs_req *req, void *ctx)
 
 static int fetch(void *ctx, struct completion *token)
 {
-	int r = part_fetch(ctx, token);
+	struct fs_req *req = ctx;
 
-	return r ? r : parts_take_turn(ctx, token);
+	return part_fetch(&req->attempts.read, req->fs->parts, token)
+		       ?: parts_take_turn(req->fs->parts, token);
 }
 
 bool fs_must_block(struct fs_req *req)
@@ -49,9 +50,15 @@ bool fs_must_block(struct fs_req *req)
 	return req->fs->ends || !((req->attempts.cnt + 1) % DISK_MISSES_MAX) || req->is_interrupted;
 }
 
+struct read_ctx *fs_reading(struct fs_req *req, bool may_block)
+{
+	req->attempts.read.may_block = may_block || fs_must_block(req);
+	return &req->attempts.read;
+}
+
 void fs_redo(struct fs_req *req)
 {
-	fs_redo_after(req, fetch, req->fs->parts);
+	fs_redo_after(req, fetch, req);
 }
 
 static int take_turn(void *ctx, struct completion *token)
@@ -87,7 +94,7 @@ static void redo_after(struct fs_req *req, int (*start_wait)(void *ctx, struct c
 	}
 	p->req = req;
 	req->attempts.cnt++;
-	req->attempts.since = parts_since(fs->parts);
+	req->attempts.read.since = req->attempts.read.since ?: parts_round(fs->parts);
 	/* A request that has begun ignores the signal, so its next attempt must not see it. */
 	req->is_interrupted = false;
 	fs_req_on_interrupt(req, redo_early, p);

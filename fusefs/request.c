@@ -26,7 +26,6 @@ void fs_req_run(struct fs_req *req)
 {
 	struct fs *fs = req->fs;
 	struct fs_req *outer = fs->request;
-	uint64_t since;
 
 	PRE(!req->is_answered);
 	req->use_cnt++;
@@ -37,9 +36,8 @@ void fs_req_run(struct fs_req *req)
 		parts_settle_disk(fs->parts);
 	fs->request = req;
 	*fs->remark = '\0';
-	since = parts_begin(fs->parts, req->attempts.since);
+	req->attempts.read.miss = MISS_NONE;
 	fs->serve(req);
-	parts_begin(fs->parts, since);
 	fs->request = outer;
 	*fs->remark = '\0';
 	POST(req->is_answered || !req->is_at_once);

@@ -18,6 +18,7 @@
 #include "lib/base/assert.h"
 #include "lib/base/list.h"
 #include "lib/base/word.h"
+#include "replication/read/read_ctx.h"
 
 #include <fcntl.h>
 #include <stdint.h>
@@ -170,7 +171,7 @@ struct fs_attempts {
 	enum fs_turn turn;
 	uint64_t far_leaders;	   /* parts_far_leaders() when it reached the read barrier */
 	uint64_t closed_value_cnt; /* that of the mount when it first waited for a value, or 0 */
-	uint64_t since;		   /* parts_begin() */
+	struct read_ctx read;	   /* see fs_reading() */
 };
 
 typedef void fs_interrupt_fn(struct fs_req *req, void *ctx);

@@ -30,17 +30,19 @@ static bool is_replay(const struct fs *fs)
 	return fs->relay && fs->relay->is_again;
 }
 
-static int await_disk(void *parts, struct completion *token)
+static int await_disk(void *ctx, struct completion *token)
 {
-	return part_fetch(parts, token) ?: -ENOMEM;
+	struct fs_req *req = ctx;
+
+	return part_fetch(&req->attempts.read, req->fs->parts, token) ?: -ENOMEM;
 }
 
 bool throttle_awaits_disk(struct fs *fs, struct fs_req *req, const struct handle *h)
 {
 	if (!h->topic || !throttle_has_records(h, QUOTA_PRODUCE) || is_replay(fs) ||
-	    !part_delays_appends(h->topic, h->part))
+	    !part_delays_appends(fs_reading(req, true), h->topic, h->part))
 		return false;
-	fs_redo_begun(req, await_disk, fs->parts);
+	fs_redo_begun(req, await_disk, req);
 	return true;
 }
 

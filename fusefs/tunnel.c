@@ -35,8 +35,8 @@ static void on_change(struct socket_stream *s)
 	stream_free(s);
 }
 
-static int tunnel_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		       struct be_why *why)
+static int tunnel_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		       struct be_caller *c, struct be_why *why)
 {
 	struct identity who = { .uid = c->uid, .gid = c->gid };
 	struct socket_stream *s = NULL;

@@ -37,8 +37,8 @@ static void put_usage(const struct fs *fs, uint32_t uid, struct buf *out)
 	}
 }
 
-static int open_file(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		     struct be_why *why)
+static int open_file(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		     struct be_caller *c, struct be_why *why)
 {
 	struct usage_file *f = calloc(1, sizeof(*f));
 

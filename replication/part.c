@@ -232,14 +232,14 @@ static void open_siblings(struct be_partition *p)
 	}
 }
 
-int part_open_now(struct be_partition *p, struct be_why *why)
+int part_open_now(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
 	struct parts *all = p->topic->all;
 	struct plog *log = NULL;
 	int r;
 
 	if (p->far && !part_far_has_ends(p))
-		return part_far_open(p, why);
+		return part_far_open(rc, p, why);
 	if (p->is_open)
 		return 0;
 	if (p->topic->deleted)
@@ -254,9 +254,9 @@ int part_open_now(struct be_partition *p, struct be_why *why)
 	return p->is_open ? 0 : attach_log(p, log, r, why);
 }
 
-uint64_t parts_since(const struct parts *all)
+uint64_t parts_round(const struct parts *all)
 {
-	return all->since ? all->since : all->round;
+	return all->round;
 }
 
 void parts_settle_disk(const struct parts *all)
@@ -264,31 +264,14 @@ void parts_settle_disk(const struct parts *all)
 	disk_settle(all->disk);
 }
 
-uint64_t parts_begin(struct parts *all, uint64_t since)
+int part_open_fresh(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
-	uint64_t was = all->since;
-
-	all->since = since;
-	return was;
-}
-
-int part_open_since(struct be_partition *p, uint64_t since, struct be_why *why)
-{
-	struct parts *all = p->topic->all;
-	uint64_t was;
-	int r;
-
-	if (!p->far)
-		return part_open_now(p, why);
-	was = parts_begin(all, since);
-	r = part_far_open(p, why);
-	parts_begin(all, was);
-	return r;
+	return p->far ? part_far_open(rc, p, why) : part_open_now(rc, p, why);
 }
 
 int part_open_to_append(struct be_partition *p, struct be_why *why)
 {
-	return p->far ? 0 : part_open_now(p, why);
+	return p->far ? 0 : part_open_now(READ_NOW, p, why);
 }
 
 /* Reports the error of the last open once. The next call tries to open the log again. */
@@ -330,22 +313,21 @@ static int begin_open(struct be_partition *p, uint64_t token, struct be_why *why
 	return r == -EINPROGRESS || r == -EAGAIN ? r : attach_log(p, log, r, why);
 }
 
-int part_open(struct be_partition *p, struct be_why *why)
+int part_open(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
 	int r;
 
 	if (p->far)
-		return part_far_open(p, why);
-	r = p->is_open ? 0 : part_open_log(p, why);
+		return part_far_open(rc, p, why);
+	r = p->is_open ? 0 : part_open_log(rc, p, why);
 	if (r || !p->must_resume)
 		return r;
 	if (!p->holds_requests)
 		return part_must_download(p) ? part_check_resumed(p, why) : 0;
-	parts_miss_held(p->topic->all);
-	return -EAGAIN;
+	return read_misses(rc, MISS_HELD);
 }
 
-int part_open_log(struct be_partition *p, struct be_why *why)
+int part_open_log(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
 	struct parts *all = p->topic->all;
 	int r;
@@ -373,8 +355,8 @@ int part_open_log(struct be_partition *p, struct be_why *why)
 		list_remove(&p->opening->link);
 		list_put(&all->openings, &p->opening->link);
 	}
-	parts_miss(all, p->opening, NULL, false);
-	return -EAGAIN;
+	rc->part = p;
+	return read_misses(rc, MISS_RECOVERY);
 }
 
 void part_open_soon(struct be_partition *p)
@@ -387,8 +369,7 @@ void part_open_soon(struct be_partition *p)
 		return;
 	if (all->prefetches_left) {
 		all->prefetches_left--;
-		if (part_open_log(p, &why) == -EAGAIN)
-			all->missing = NULL;
+		(void)!part_open_log(READ_NOW, p, &why);
 	} else if (!opening_new(p)) {
 		p->opening->is_unasked = true;
 		list_remove(&p->opening->link);
@@ -396,36 +377,34 @@ void part_open_soon(struct be_partition *p)
 	}
 }
 
-int part_open_all(struct be_topic *t)
+int part_open_all(struct read_ctx *rc, struct be_topic *t)
 {
 	struct be_why why;
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		if (t->parts[i]->far && part_open(t->parts[i], &why) == -EAGAIN)
+		if (t->parts[i]->far && part_open(rc, t->parts[i], &why) == -EAGAIN)
 			r = -EAGAIN;
-	return part_open_logs(t) ? -EAGAIN : r;
+	return part_open_logs(rc, t) ? -EAGAIN : r;
 }
 
-int part_open_logs(struct be_topic *t)
+int part_open_logs(struct read_ctx *rc, struct be_topic *t)
 {
 	struct parts *all = t->all;
 	struct be_why why;
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		if (t->parts[i]->holds_requests && part_open(t->parts[i], &why) == -EAGAIN)
+		if (t->parts[i]->holds_requests && part_open(rc, t->parts[i], &why) == -EAGAIN)
 			r = -EAGAIN;
 		if (t->parts[i]->is_open || t->parts[i]->open_err)
 			continue;
 		if (!all->opens_left) {
 			/* Yielding instead of waiting for the helper threads would spin. */
-			if (!r)
-				parts_miss(all, NULL, NULL, true);
-			return -EAGAIN;
+			return r ?: read_misses(rc, MISS_NONE);
 		}
 		all->opens_left--;
-		if (part_open(t->parts[i], &why) == -EAGAIN)
+		if (part_open(rc, t->parts[i], &why) == -EAGAIN)
 			r = -EAGAIN;
 	}
 	return r;
@@ -464,8 +443,6 @@ static void opening_end(struct parts *all, struct opening *o, int err, const str
 		o->p->open_err = err;
 		o->p->open_why = strdup(why->text);
 	}
-	if (all->missing == o)
-		all->missing = NULL;
 	list_init(&waiters);
 	if (!list_is_empty(&o->waiters)) {
 		waiters = o->waiters;
@@ -610,19 +587,6 @@ void part_leave_log(struct be_partition *p)
 		opening_end(p->topic->all, o, 0, NULL);
 }
 
-void parts_miss_disk(struct parts *all)
-{
-	parts_miss(all, NULL, NULL, false);
-}
-
-void parts_miss_held(struct parts *all)
-{
-	parts_miss_disk(all);
-	all->is_held = true;
-	/* Clear the range, so that part_fetch() can recognize a later page-cache miss. */
-	all->disk->cold.len = 0;
-}
-
 void parts_set_quarantine(struct parts *all,
 			  bool (*is_quarantined)(const struct be_partition *p, struct be_why *why))
 {
@@ -662,23 +626,11 @@ int parts_take_turn(struct parts *all, struct completion *token)
 	return waiter_put(&all->turns, token) ? -EINPROGRESS : -ENOMEM;
 }
 
-int part_fetch(struct parts *all, struct completion *token)
+static int load_bytes(struct parts *all, struct completion *token)
 {
-	struct opening *o = all->missing;
-	bool is_held = all->is_held && !all->disk->cold.len;
-	struct list *waiters = o	      ? &o->waiters
-			       : all->is_turn ? &all->turns
-			       : is_held      ? &all->held
-					      : NULL;
 	struct part_read *read;
-	int r = parts_miss_is_tier(all) ? parts_tier_fetch(all, token) : part_far_fetch(all, token);
+	int r;
 
-	if (r != -ENOENT)
-		return r;
-	all->missing = NULL;
-	all->is_turn = all->is_held = false;
-	if (waiters)
-		return waiter_put(waiters, token);
 	read = calloc(1, sizeof(*read));
 	if (!read)
 		return 0;
@@ -696,6 +648,35 @@ int part_fetch(struct parts *all, struct completion *token)
 	}
 	free(read);
 	return 0;
+}
+
+/* What was missing may have arrived since, and then the next round is soon enough. */
+int part_fetch(struct read_ctx *rc, struct parts *all, struct completion *token)
+{
+	struct list *waiters = NULL;
+
+	rc->since = read_since(rc, all);
+	switch (rc->miss) {
+	case MISS_NONE:
+		break;
+	case MISS_DISK:
+		rc->miss = MISS_NONE;
+		return load_bytes(all, token);
+	case MISS_RECOVERY:
+		waiters = rc->part->opening ? &rc->part->opening->waiters : NULL;
+		break;
+	case MISS_REMOTE:
+		waiters = part_far_waiters(rc);
+		break;
+	case MISS_BUCKET:
+		waiters = tier_cache_waiters(all->cache);
+		break;
+	case MISS_HELD:
+		waiters = &all->held;
+		break;
+	}
+	rc->miss = MISS_NONE;
+	return token ? waiter_put(waiters ?: &all->turns, token) : -EINPROGRESS;
 }
 
 void part_on_disk(struct parts *all, struct disk_req *req)

@@ -6,8 +6,8 @@
  *
  * - Before it has changed anything, because a log needs recovery or bytes are not in the page
  *   cache. The call returns -EAGAIN, part_fetch() completes a token when the data is available,
- *   and the request is retried from the start. One pass requests everything that it finds
- *   missing, so a second retry is rare.
+ *   and the request is retried from the start (read_ctx.h). One pass requests everything that it
+ * finds missing, so a second retry is rare.
  * - After it has submitted an append. Such a request is never run again. It waits for the tokens
  *   of all its partitions, until the records are as durable as it asked for (enum part_until).
  *
@@ -26,6 +26,7 @@
 #include "lib/base/list.h"
 #include "lib/base/table.h"
 #include "lib/record/batch.h"
+#include "replication/read/read_ctx.h"
 
 #include <stdio.h>
 #include <sys/uio.h>
@@ -375,12 +376,12 @@ const char *part_state_name(enum part_state state);
 bool part_is_offline(const struct be_partition *p);
 /* Returns 0 if the view ends after every acknowledged record, given the read barrier. Returns
  * -EAGAIN, like part_open(), while a leader can still confirm that, and otherwise -EHOSTUNREACH. */
-MUST_CHECK int part_check_end(struct be_partition *p);
+MUST_CHECK int part_check_end(struct read_ctx *rc, struct be_partition *p);
 /* The same, with the reason and the remedy in `why`. */
-MUST_CHECK int part_require_end(struct be_partition *p, struct be_why *why);
+MUST_CHECK int part_require_end(struct read_ctx *rc, struct be_partition *p, struct be_why *why);
 /* For status files: updates the view of a partition that is read remotely. 0 or -EAGAIN. Unlike
  * part_open(), it does not wait for brokers that are down or slow; part_state() reports that. */
-MUST_CHECK int part_refresh(struct be_partition *p);
+MUST_CHECK int part_refresh(struct read_ctx *rc, struct be_partition *p);
 
 /* Whether records past the local view's end may be committed. */
 bool part_may_lack(const struct be_partition *p);
@@ -400,11 +401,6 @@ void parts_give_up(struct parts *all);
 /* Resumes the requests that yielded to others. Returns false if there were none. */
 bool parts_step(struct parts *all);
 bool parts_have_more(const struct parts *all);
-/* Call before returning -EAGAIN, so that part_fetch() holds the request until parts_let_go(). */
-void parts_miss_held(struct parts *all);
-/* Call before a direct read of the store, so that part_fetch() loads what that read misses. */
-void parts_miss_disk(struct parts *all);
-void parts_let_go(struct parts *all);
 /* Whether a writer on this mount is waiting for other brokers. */
 bool parts_wait(const struct parts *all);
 
@@ -486,25 +482,20 @@ void part_delete(struct be_partition *p);
 
 /* Opens the log, which is a precondition of all appends and reads below. Returns 0, or -EAGAIN
  * while the log is being recovered. Fails with -ESTALE, -EIO or another error, and fills in why. */
-MUST_CHECK int part_open(struct be_partition *p, struct be_why *why);
+MUST_CHECK int part_open(struct read_ctx *rc, struct be_partition *p, struct be_why *why);
 /* Like part_open(), but blocks the event loop on the disk. Use it at startup and in operations that
  * cannot be retried. Returns -EAGAIN only for a remote partition whose view was never fetched. */
-MUST_CHECK int part_open_now(struct be_partition *p, struct be_why *why);
-/* Like part_open_now(), but a remote partition may have grown, so a view fetched before `since`
- * (from parts_since()) is refreshed. Fails with -EHOSTUNREACH if no replica responds. */
-MUST_CHECK int part_open_since(struct be_partition *p, uint64_t since, struct be_why *why);
+MUST_CHECK int part_open_now(struct read_ctx *rc, struct be_partition *p, struct be_why *why);
+/* Like part_open_now(), but a remote partition may have grown, so a view from before rc->since is
+ * refreshed. Fails with -EHOSTUNREACH if no replica responds. */
+MUST_CHECK int part_open_fresh(struct read_ctx *rc, struct be_partition *p, struct be_why *why);
 /* Like part_open_now(), for a caller that only appends. Never returns -EAGAIN. */
 MUST_CHECK int part_open_to_append(struct be_partition *p, struct be_why *why);
-/* Sets the round in which the current request began (0: now), and returns the previous value.
- * Remote reads for the request use no older response. A retried request passes the value that
- * parts_since() returned at its first attempt. */
-uint64_t parts_begin(struct parts *all, uint64_t since);
-uint64_t parts_since(const struct parts *all);
 /* Opens all partitions of a topic. Returns 0 or -EAGAIN; part_open() reports other errors. Opening
  * thousands of logs takes a while, so it yields to other requests. */
-MUST_CHECK int part_open_all(struct be_topic *t);
+MUST_CHECK int part_open_all(struct read_ctx *rc, struct be_topic *t);
 /* The same for the local logs only. */
-MUST_CHECK int part_open_logs(struct be_topic *t);
+MUST_CHECK int part_open_logs(struct read_ctx *rc, struct be_topic *t);
 /* The readable range, borrowed until the next call. If the log is not open, only start and end are
  * valid, and only if part_has_ends(). */
 const struct part_view *part_view(struct be_partition *p);
@@ -521,23 +512,11 @@ uint64_t parts_far_leaders(const struct parts *all);
 int32_t part_far_epoch(const struct be_partition *p);
 /* Finds how far a remote log still has the records that it had before `offset` in the given epoch.
  * Returns -EAGAIN, or -ENODATA if the view does not reach that far yet. */
-MUST_CHECK int part_far_kept(struct be_partition *p, int64_t offset, int32_t epoch, int64_t *ret);
+MUST_CHECK int part_far_kept(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			     int32_t epoch, int64_t *ret);
 /* Whether all brokers that could serve the partition are down, so that reads would wait. When one
  * returns, readers are woken as if the end had risen. */
 bool part_is_away(const struct be_partition *p);
-/* Call after -EAGAIN to load the missing data. Returns -EINPROGRESS and completes the token later.
- * Returns 0 if the data cannot be loaded in the background; then retry with part_may_block(). */
-MUST_CHECK int part_fetch(struct parts *all, struct completion *token);
-/* Call instead after a read of p has returned -EAGAIN, in a request that also serves other
- * partitions. Returns true if the records are being downloaded from the bucket. Readers of p are
- * then woken when they arrive, as if the end had risen. Otherwise call part_fetch(). */
-bool part_defer(struct be_partition *p);
-/* For a request that yields to others: completes the token in the next round. Returns -EINPROGRESS
- * or -ENOMEM. */
-MUST_CHECK int parts_take_turn(struct parts *all, struct completion *token);
-/* Sets whether the calls below block on the disk or return -EAGAIN. Returns the old setting. They
- * never block on another broker or on the bucket. */
-bool part_may_block(struct parts *all, bool may);
 
 /* How durable an append is when it is acknowledged. All but the first also wait for the sync that
  * flush.messages requires. Brokers exchange these numbers. */
@@ -597,7 +576,8 @@ void part_pin(struct be_partition *p, int64_t offset);
 void part_hurry(const struct be_partition *p);
 /* Whether a client's append should wait for the disk or for a commit. If p is NULL, it concerns any
  * partition of the topic. Then call part_fetch(), as after -EAGAIN. */
-bool part_delays_appends(const struct be_topic *t, const struct be_partition *p);
+bool part_delays_appends(struct read_ctx *rc, const struct be_topic *t,
+			 const struct be_partition *p);
 /* If this is false, no append is delayed. */
 bool parts_have_backlog(const struct parts *all);
 /* Resumes those appends, and replication, after STORE_DRAINED. */
@@ -779,22 +759,26 @@ void parts_keep_receipts(struct parts *all, void *memory, size_t len,
 /* Convert between offsets and positions. view.end maps to end_pos, and a compacted offset maps to
  * the position of the next record. These calls and the ones below fail with -ENODATA past the end,
  * -ESTALE before the start, -EIO, -EHOSTUNREACH, -EAGAIN or -ENOMEM. */
-MUST_CHECK int part_pos_of(struct be_partition *p, int64_t offset, uint64_t *ret_pos);
-MUST_CHECK int part_offset_at(struct be_partition *p, uint64_t pos, int64_t *ret_offset);
+MUST_CHECK int part_pos_of(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			   uint64_t *ret_pos);
+MUST_CHECK int part_offset_at(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
+			      int64_t *ret_offset);
 /* Finds the first record that is not older than ts_ms, or view.end if there is none. */
-MUST_CHECK int part_offset_of_time(struct be_partition *p, int64_t ts_ms, int64_t *ret_offset);
+MUST_CHECK int part_offset_of_time(struct read_ctx *rc, struct be_partition *p, int64_t ts_ms,
+				   int64_t *ret_offset);
 /* Finds the first record in [off, stop) whose timestamp is inside t or, if `inside` is false,
  * outside t. *ret_off is `stop` if there is none. Returns -EINPROGRESS if part_work() reached
  * work_max without a match before *ret_off; call again from there. */
-MUST_CHECK int part_find_time(struct be_partition *p, const struct time_span *t, bool inside,
-			      int64_t off, int64_t stop, uint64_t work_max, int64_t *ret_off);
+MUST_CHECK int part_find_time(struct read_ctx *rc, struct be_partition *p,
+			      const struct time_span *t, bool inside, int64_t off, int64_t stop,
+			      uint64_t work_max, int64_t *ret_off);
 /* Finds the first of the last n records before `offset`. *ret_cnt is how many of them exist. */
-MUST_CHECK int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
-			 int64_t *ret_cnt);
+MUST_CHECK int part_back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t n,
+			 int64_t *ret_offset, int64_t *ret_cnt);
 /* The same, but the offsets of skips (part_import.h) count as records. That is faster, and shows
  * whether the partition file has a hole. */
-MUST_CHECK int part_back_offsets(struct be_partition *p, int64_t offset, int64_t n,
-				 int64_t *ret_offset, int64_t *ret_cnt);
+MUST_CHECK int part_back_offsets(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				 int64_t n, int64_t *ret_offset, int64_t *ret_cnt);
 /* Whether no record is left from this offset on. The log must be open and local. */
 bool part_is_drained(struct be_partition *p, int64_t offset);
 /* Whether only skips are left from this offset on. It is false if the answer would need to wait. */
@@ -817,20 +801,21 @@ struct part_bytes {
 /* Locates at most max_len bytes of the partition file at pos. Fails with -ENXIO in a hole and
  * -ESTALE before the start; both set *ret_next to the next position that has data. Fails with
  * -ENODATA at the end. */
-MUST_CHECK int part_bytes(struct be_partition *p, uint64_t pos, size_t max_len,
+MUST_CHECK int part_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t max_len,
 			  struct part_bytes *ret, uint64_t *ret_next);
 /* The same for a held segment that compaction has replaced. -ENXIO if pos is outside it. */
-MUST_CHECK int part_held_bytes(struct segment *seg, uint64_t pos, size_t max_len,
-			       struct part_bytes *ret);
+MUST_CHECK int part_held_bytes(struct read_ctx *rc, struct segment *seg, uint64_t pos,
+			       size_t max_len, struct part_bytes *ret);
 /* Copies the bytes to buf. Can fail with -EAGAIN or -EIO. */
-MUST_CHECK int part_copy(const struct part_bytes *b, void *buf);
+MUST_CHECK int part_copy(struct read_ctx *rc, const struct part_bytes *b, void *buf);
 /* Whether the bytes can be spliced without blocking. If not, part_fetch() loads them. */
-bool part_is_warm(struct parts *all, const struct part_bytes *b);
+bool part_is_warm(struct read_ctx *rc, struct parts *all, const struct part_bytes *b);
 /* Keep a segment readable for an open file, even if it is deleted or replaced. */
 void part_hold(struct segment *seg);   /* Accepts NULL. */
 void part_unhold(struct segment *seg); /* Accepts NULL. */
 /* SEEK_DATA: the first position >= pos that has data. -ENXIO at or past the end. */
-MUST_CHECK int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos);
+MUST_CHECK int part_seek_data(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
+			      uint64_t *ret_pos);
 
 /*
  * Finds a record boundary in the byte range [from, to) of the partition file, which starts with
@@ -840,18 +825,20 @@ MUST_CHECK int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *re
  * A batch of plain lines is not searched. If the range ends inside one, ret->pos is the start of
  * that batch (or `from`), and the caller finds the last newline before `to`.
  */
-MUST_CHECK int part_cut(struct be_partition *p, uint64_t from, int64_t from_off, uint64_t to,
-			struct batch_cut *ret);
+MUST_CHECK int part_cut(struct read_ctx *rc, struct be_partition *p, uint64_t from,
+			int64_t from_off, uint64_t to, struct batch_cut *ret);
 
 /* Decodes the batch that contains `offset`, or the next one. The result is borrowed until the next
  * read of any partition. -ENODATA before the view's end proves that no record is left up to that
  * end. Code outside the mount reads through a cursor instead (part_cursor.h). */
-MUST_CHECK int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret);
+MUST_CHECK int part_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			  const struct batch **ret);
 /* Gets a batch that the view hides until its sync, or until this replica learns that it is
  * committed. The caller must know that the offset was acknowledged. It may block. */
 bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct batch **ret);
 /* The same, but may return batch.compressed instead of the records. */
-MUST_CHECK int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret);
+MUST_CHECK int part_batch_stored(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				 const struct batch **ret);
 /* No reader is likely to need b again soon. The next batch reuses its memory, which is still in the
  * CPU's cache. */
 void part_batch_done(struct be_partition *p, const struct batch *b);
@@ -860,9 +847,11 @@ struct part_record {
 	int32_t leader_epoch;
 };
 /* Describes the first record at or after `offset`. */
-MUST_CHECK int part_record(struct be_partition *p, int64_t offset, struct part_record *ret);
+MUST_CHECK int part_record(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			   struct part_record *ret);
 /* Describes the first batch or skip that ends after `offset`. */
-MUST_CHECK int part_epochs(struct be_partition *p, int64_t offset, struct batch_epochs *ret);
+MUST_CHECK int part_epochs(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			   struct batch_epochs *ret);
 /* The first offset that needs no download, as far as this broker knows. */
 int64_t part_local_start(struct be_partition *p);
 /* The records from this offset on can be read without the object store. */
@@ -874,18 +863,19 @@ uint64_t part_work(const struct be_partition *p);
 int64_t part_rewrite_cnt(const struct be_partition *p);
 /* After part_batch() failed with -EIO: finds where the corruption starts, where the log resumes,
  * and the intact parts of the batch in between. See plog_pass_damage(). */
-MUST_CHECK int part_pass_damage(struct be_partition *p, int64_t offset, int64_t *ret_from,
-				int64_t *ret_next, const struct batch **ret);
+MUST_CHECK int part_pass_damage(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				int64_t *ret_from, int64_t *ret_next, const struct batch **ret);
 /* Detects truncation. The caller saw the record before `offset` in this leader epoch or an older
  * one. *ret_from is the offset from which a newer leader has replaced the log since then, or
  * INT64_MAX. Fails with -ENODATA unless the partition is replicated and read locally. */
-MUST_CHECK int part_find_lost(struct be_partition *p, int64_t offset, int32_t epoch,
-			      int64_t *ret_from);
+MUST_CHECK int part_find_lost(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			      int32_t epoch, int64_t *ret_from);
 /* The leader epoch of the record before `offset`, or -1 if unknown. -ENODATA as above. */
-MUST_CHECK int part_epoch_before(struct be_partition *p, int64_t offset, int32_t *ret);
+MUST_CHECK int part_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				 int32_t *ret);
 /* Like plog_epoch_end(), in both tiers. Fails with -ENODATA if the partition is read remotely. */
-MUST_CHECK int part_epoch_end(struct be_partition *p, int32_t epoch, int32_t *ret_epoch,
-			      int64_t *ret_end);
+MUST_CHECK int part_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t epoch,
+			      int32_t *ret_epoch, int64_t *ret_end);
 /* The leader epoch of a single broker. The setter applies to logs that are opened later, and
  * part_adopt_epoch() to an open one. */
 int32_t parts_epoch(const struct parts *all);

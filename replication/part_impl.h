@@ -25,15 +25,22 @@ struct cursor_load {
 	struct part_cursor *cursor; /* NULL if it was canceled */
 };
 
-/* Records the cause of the -EAGAIN about to be returned. If none is given, it is the disk. */
-static inline void parts_miss(struct parts *all, struct opening *o, struct question *q,
-			      bool is_turn)
+static inline uint64_t read_since(const struct read_ctx *rc, const struct parts *all)
 {
-	all->missing = o;
-	all->far_missing = q;
-	all->is_turn = is_turn;
-	all->is_held = all->is_tier = false;
+	return rc->since ?: all->round;
 }
+
+/* Makes a call of the store that reads, and has its result. The store takes the mode from its disk,
+ * and blocks outside these calls. */
+#define READ_STORE(rc, p, ...)                                                                     \
+	({                                                                                         \
+		struct read_ctx *rc_ = (rc);                                                       \
+		struct disk *disk_ = (p)->topic->all->disk;                                        \
+		disk_->nowait = !rc_->may_block;                                                   \
+		const int result_ = (__VA_ARGS__);                                                 \
+		disk_->nowait = false;                                                             \
+		result_ == -EAGAIN ? read_misses(rc_, MISS_DISK) : result_;                        \
+	})
 
 static inline bool part_is_backlogged(const struct be_partition *p)
 {

@@ -67,17 +67,14 @@ static void record_trim(struct part_replica *pr, int64_t offset)
 /* After an unclean election, new records can have the offsets of deleted ones. They must stay. */
 static void find_missed_trim(struct part_replica *pr)
 {
-	struct parts *all = pr->part->topic->all;
 	struct missed_trim found = { .is_known = true };
 	struct plog *log = pr->part->log;
-	bool was = part_may_block(all, true);
 	int32_t epoch;
 	int r = plog_epoch_end(log, pr->r.set.trim_epoch, &epoch, &found.offset);
 
 	found.offset = MIN(found.offset, pr->r.set.trim_offset);
 	if (!r)
 		r = plog_offset_to_pos(log, found.offset, &found.pos);
-	part_may_block(all, was);
 	/* The store reports corruption, and the next step tries again. */
 	if (r)
 		return;
@@ -211,8 +208,8 @@ static void send_requests(struct parts *all, const struct trim_entry *e)
 	const struct replica_set *s = &pr->r.set;
 	struct be_why why;
 
-	if (pr->part->far && part_far_open(pr->part, &why) == -EAGAIN)
-		all->far_missing = NULL;
+	if (pr->part->far)
+		(void)!part_far_open(READ_NOW, pr->part, &why);
 	apply_trim(pr, e->offset);
 	for (unsigned i = 0; i < s->cnt; i++)
 		if (s->v[i].node != pr->r.self && (s->v[i].node == s->leader || is_awaited(e, i)))
@@ -300,7 +297,6 @@ static int trim_locally(struct parts *all, const struct part_trim *v, unsigned c
 			struct completion *token, struct be_why *why)
 {
 	struct store_start *starts = calloc(cnt, sizeof(*starts));
-	bool was = part_may_block(all, true);
 	int r = starts ? 0 : -ENOMEM;
 
 	for (unsigned i = 0; !r && i < cnt; i++) {
@@ -315,7 +311,6 @@ static int trim_locally(struct parts *all, const struct part_trim *v, unsigned c
 				 "%s %u cannot be read at offset %lld: %s", v[i].part->topic->name,
 				 v[i].part->number, (long long)v[i].offset, log_errno_name(r));
 	}
-	part_may_block(all, was);
 	if (!r)
 		r = store_raise_starts(all->store, starts, cnt, completion_id(token));
 	free(starts);

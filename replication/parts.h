@@ -15,7 +15,6 @@
 #define PART_OWNER 2U /* disk_req.owner of reads that bring bytes into the page cache */
 
 struct kept_save; /* part_watermarks.c */
-struct question;  /* part_remote_read.c */
 struct bucket;
 struct part_cursor;
 struct tier_cache;
@@ -35,12 +34,7 @@ struct parts {
 	struct disk *disk;   /* borrowed */
 	struct part_events events;
 	struct list openings;
-	struct list unasked; /* openings of part_open_soon() that have not begun */
-	/* The cause of the last -EAGAIN: a log is being recovered, the request must yield to
-	 * others, or it is held until parts_let_go(). If none is set, disk->cold has the missed
-	 * range. */
-	struct opening *missing;
-	bool is_turn, is_held;
+	struct list unasked;	  /* openings of part_open_soon() that have not begun */
 	bool awaits_ends;	  /* part_check_end() holds a request */
 	bool is_opening_blocked;  /* the first queued opening waits for a running one */
 	unsigned opens_left;	  /* logs that may be opened before yielding */
@@ -111,13 +105,11 @@ struct parts {
 		bool is_in_flight;
 	} confirmations;
 	/* For part_remote_read.c. */
-	struct list fars;	      /* remote partitions that are in use */
-	struct question *far_missing; /* the request that caused the last -EAGAIN, or NULL */
-	uint64_t round;		      /* number of the current round, from 1 */
-	uint64_t since;		      /* parts_begin() */
-	size_t far_bytes;	      /* size of the cached responses */
-	uint64_t far_leaders;	      /* parts_far_leaders() */
-	uint64_t look_id;	      /* ID of the last remote read request */
+	struct list fars;     /* remote partitions that are in use */
+	uint64_t round;	      /* number of the current round, from 1 */
+	size_t far_bytes;     /* size of the cached responses */
+	uint64_t far_leaders; /* parts_far_leaders() */
+	uint64_t look_id;     /* ID of the last remote read request */
 	unsigned looking_cnt; /* for part_remote_serve.c: pending requests from other brokers */
 	/* For part_cursor.c. The times are monotonic. */
 	struct list cursor_loads, cursor_pauses;
@@ -134,7 +126,6 @@ struct parts {
 	struct tier_cache *cache; /* owned; NULL until a partition has an extent */
 	struct list deferred;	  /* part_defer() */
 	bool is_read_only;	  /* parts_are_read_only() */
-	bool is_tier;		  /* the cache caused the last -EAGAIN */
 	/* For part_watermarks.c. */
 	struct buf kept; /* high watermarks saved by the previous run, sorted */
 	struct kept_save *saving;
@@ -159,7 +150,7 @@ static inline void part_complete(struct parts *all, struct completion *token, in
 }
 
 /* Like part_open(), but opens the local log even if the partition is read remotely. */
-MUST_CHECK int part_open_log(struct be_partition *p, struct be_why *why);
+MUST_CHECK int part_open_log(struct read_ctx *rc, struct be_partition *p, struct be_why *why);
 /* Opens the local log without a request, in a later round if many logs are being opened. */
 void part_open_soon(struct be_partition *p);
 /* Detaches the log, which is about to be deleted. */

@@ -115,15 +115,12 @@ static int find_missing(struct audit_writer *w, struct be_partition *p, uint32_t
 	struct part_cursor cursor;
 	struct part_reading got;
 	enum part_result result;
-	bool could_block;
 
 	*ret_idx = 0;
 	if (view->start == view->end)
 		return 0;
 	part_cursor_init(&cursor, 0, NULL);
-	could_block = part_may_block(w->host->parts, true);
 	result = part_cursor_get(&cursor, p, view->end - 1, &got);
-	part_may_block(w->host->parts, could_block);
 	/* If the last record is corrupt, a duplicate is better than a loss. */
 	if (result != READ_RECORDS)
 		return result == READ_DAMAGED ? 0 : got.err;
@@ -164,7 +161,7 @@ static void append_missing(struct audit_writer *w, struct be_partition *p)
 	const struct audit_outbox *o = &state_of(w)->outbox;
 	struct be_why why;
 	uint32_t idx = 0;
-	int r = p->replica ? 0 : part_open_now(p, &why);
+	int r = p->replica ? 0 : part_open_now(READ_NOW, p, &why);
 
 	if (!r && p->replica && (!part_is_led(p) || part_view(p)->end != part_written(p)))
 		return;

@@ -443,7 +443,7 @@ static bool open_some(struct broker *b)
 		p = t->parts[b->open_partition++];
 		if (p->is_elsewhere)
 			continue;
-		n += p->log || !part_open(p, &why);
+		n += p->log || !part_open(READ_NOW, p, &why);
 		if (host_mono_us() - began_us > OPEN_SLICE_US)
 			break;
 	}

@@ -36,8 +36,8 @@ static int dlq_create(struct host *host, const char *name, const struct be_calle
 						   why);
 }
 
-static int control(struct host *host, const struct identity *who, const char *line,
-		   struct completion *token, struct be_why *why)
+static int control(struct read_ctx *rc, struct host *host, const struct identity *who,
+		   const char *line, struct completion *token, struct be_why *why)
 {
 	struct be_caller caller = { .uid = who->uid, .gid = who->gid };
 	struct caller known = { 0 };
@@ -48,7 +48,7 @@ static int control(struct host *host, const struct identity *who, const char *li
 	/* The permission checks find the user's groups through the registration. */
 	caller_register(&known);
 	caller.pid = known.tid;
-	r = be_cluster_control(host, &caller, line, strlen(line), token, why);
+	r = be_cluster_control(rc, host, &caller, line, strlen(line), token, why);
 	caller_fini(&known);
 	if (r && r != -EINPROGRESS)
 		broker_note(broker_of(host), r, who->uid, "cluster/control", why->text);

@@ -89,17 +89,18 @@ static void put_standalone(const struct broker *b, struct be_partition *p,
 }
 
 /* Asks for the offsets of all partitions that are read remotely, in one round trip. -EAGAIN. */
-static int refresh(struct be_topic *t)
+static int refresh(struct read_ctx *rc, struct be_topic *t)
 {
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		r = part_refresh(t->parts[i]) ? -EAGAIN : r;
+		r = part_refresh(rc, t->parts[i]) ? -EAGAIN : r;
 	return r;
 }
 
 /* -EAGAIN: its logs are not open yet. */
-static int put_status(struct broker *b, struct be_topic *t, const char *prefix, struct buf *out)
+static int put_status(struct read_ctx *rc, struct broker *b, struct be_topic *t, const char *prefix,
+		      struct buf *out)
 {
 	const struct metadata_topic *mt = metadata_find_topic_id(host_metadata(&b->host), t->id);
 	bool is_placed = b->host.cluster && mt && mt->partitions;
@@ -110,7 +111,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 	char instance[40] = "";
 	struct part_size size;
 	struct be_why why;
-	int r = part_open_logs(t);
+	int r = part_open_logs(rc, t);
 
 	if (r)
 		return r;
@@ -122,7 +123,7 @@ static int put_status(struct broker *b, struct be_topic *t, const char *prefix, 
 		struct be_partition *p = t->parts[i];
 
 		/* What telling the last records fails with the next append meets too. */
-		if (!is_placed && (part_open(p, &why) || part_size(p, &size)))
+		if (!is_placed && (part_open(rc, p, &why) || part_size(p, &size)))
 			continue;
 		if (*prefix)
 			buf_printf(out, "topic=%s ", t->name);
@@ -242,7 +243,8 @@ unsigned be_config_list(struct host *host, struct be_topic *t, struct be_group *
 	return setting_count(c.set, 0, GROUP_SETTING_CNT);
 }
 
-int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf *out)
+int be_text(struct read_ctx *rc, struct host *host, enum be_text what, struct be_topic *t,
+	    struct buf *out)
 {
 	struct broker *b = broker_of(host);
 	const struct metadata *md = host_metadata(&b->host);
@@ -254,15 +256,15 @@ int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf
 		put_config(b, t, out);
 		break;
 	case BE_TEXT_STATUS:
-		r = refresh(t);
+		r = refresh(rc, t);
 		if (!r)
-			r = put_status(b, t, "", out);
+			r = put_status(rc, b, t, "", out);
 		break;
 	case BE_TEXT_PARTITIONS:
 		for (uint32_t i = 0; (mt = metadata_live_topic_at(md, i)); i++)
-			r = refresh(host_topic_find(&b->host, mt->name)) ? -EAGAIN : r;
+			r = refresh(rc, host_topic_find(&b->host, mt->name)) ? -EAGAIN : r;
 		for (uint32_t i = 0; !r && (mt = metadata_live_topic_at(md, i)); i++)
-			r = put_status(b, host_topic_find(&b->host, mt->name), "topic", out);
+			r = put_status(rc, b, host_topic_find(&b->host, mt->name), "topic", out);
 		break;
 	case BE_TEXT_BROKERS:
 		if (b->host.cluster)
@@ -293,7 +295,7 @@ int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf
 			cluster_put_plan(b->host.cluster, out);
 		break;
 	case BE_TEXT_BACKUP:
-		r = tiering_backup_text(b->host.tiering, out);
+		r = tiering_backup_text(rc, b->host.tiering, out);
 		break;
 	case BE_TEXT_METRICS:
 		broker_metrics(b, out);

@@ -31,6 +31,7 @@
 #define ASSIGNS_MAX 1024U
 
 struct control {
+	struct read_ctx *read;
 	bool finalizes;
 	struct broker *b;
 	const struct be_caller *caller;
@@ -260,14 +261,14 @@ static int skip_corrupt(struct control *c, char **args)
 static int check_offset(struct control *c, struct be_partition *p, const char *word, int64_t *ret)
 {
 	int64_t offset = number(word), end;
-	int err = p->far ? part_open(p, c->why) : part_open_now(p, c->why);
+	int err = part_open_fresh(c->read, p, c->why);
 
 	if (err)
 		return err;
 	end = part_view(p)->end;
 	if (!strcmp(word, "latest"))
 		offset = end;
-	err = offset >= end ? part_require_end(p, c->why) : 0;
+	err = offset >= end ? part_require_end(c->read, p, c->why) : 0;
 	if (err)
 		return err;
 	if (offset < 0)
@@ -692,13 +693,15 @@ static int start_repair(struct control *c, struct completion *token)
 	return tiering_repair(c->b->host.tiering, token, c->why);
 }
 
-int be_cluster_control(struct host *host, const struct be_caller *caller, const char *text,
-		       size_t len, struct completion *token, struct be_why *why)
+int be_cluster_control(struct read_ctx *rc, struct host *host, const struct be_caller *caller,
+		       const char *text, size_t len, struct completion *token, struct be_why *why)
 {
 	struct word lines = word_skip_bom((struct word){ text, len });
-	struct control c = {
-		.b = broker_of(host), .caller = caller, .why = why, .job.uid = caller->uid
-	};
+	struct control c = { .b = broker_of(host),
+			     .read = rc,
+			     .caller = caller,
+			     .why = why,
+			     .job.uid = caller->uid };
 	int err;
 
 	if (be_is_unique(text, len))
@@ -708,7 +711,7 @@ int be_cluster_control(struct host *host, const struct be_caller *caller, const 
 	if (control_is_create(lines.text, lines.len))
 		return control_create(c.b, caller, lines.text, lines.len, token, why);
 	if (control_is_erase(lines))
-		return control_erase(c.b, caller, lines, token, why);
+		return control_erase(rc, c.b, caller, lines, token, why);
 	if (word_starts_with(lines, "reassign "))
 		c.job.revision = revision_take(&lines);
 	err = do_lines(&c, lines.text, lines.len);

@@ -13,8 +13,8 @@ MUST_CHECK int control_create(struct broker *b, const struct be_caller *c, const
 
 /* control_erase.c: the same for `erase TOPIC KEY`. It can also return -EAGAIN. */
 bool control_is_erase(struct word text);
-MUST_CHECK int control_erase(struct broker *b, const struct be_caller *c, struct word text,
-			     struct completion *token, struct be_why *why);
+MUST_CHECK int control_erase(struct read_ctx *rc, struct broker *b, const struct be_caller *c,
+			     struct word text, struct completion *token, struct be_why *why);
 
 /* control_elect.c: elects leaders in a cluster for topic t, or for all topics if t is NULL. Returns
  * 0 if nothing needs to change, or -EINPROGRESS and completes the token later. */

@@ -123,14 +123,15 @@ static void on_stored(struct completion *stored, int err, const struct be_why *r
 }
 
 /* An earlier tombstone would leave the later values, so it must be the key's newest record. */
-static int find_tombstone(struct pending_erase *e, struct record_key key, struct be_why *why)
+static int find_tombstone(struct read_ctx *rc, struct pending_erase *e, struct record_key key,
+			  struct be_why *why)
 {
 	const struct batch *last;
-	int r = part_open(e->part, why);
+	int r = part_open(rc, e->part, why);
 
 	if (r)
 		return r;
-	r = part_key_last(e->part, key, &last);
+	r = part_key_last(rc, e->part, key, &last);
 	if (r == -ENODATA || (!r && last->recs->value_len != RECORD_NULL))
 		return why_fail(why, -EBUSY,
 				"the key's newest record in this mirror is not a tombstone: erase "
@@ -141,8 +142,8 @@ static int find_tombstone(struct pending_erase *e, struct record_key key, struct
 	return 0;
 }
 
-static int get_tombstone(struct pending_erase *e, const uint8_t *key, size_t len,
-			 struct be_why *why)
+static int get_tombstone(struct read_ctx *rc, struct pending_erase *e, const uint8_t *key,
+			 size_t len, struct be_why *why)
 {
 	const struct record rec = { .key = key,
 				    .key_len = (uint32_t)len,
@@ -162,16 +163,16 @@ static int get_tombstone(struct pending_erase *e, const uint8_t *key, size_t len
 		return r;
 	erased_key_identify(&e->key, key, len);
 	if (p->is_mirror)
-		return find_tombstone(e, (struct record_key){ key, rec.key_len }, why);
-	r = p->far ? 0 : part_open(p, why);
-	if (!r && part_delays_appends(p->topic, p))
+		return find_tombstone(rc, e, (struct record_key){ key, rec.key_len }, why);
+	r = p->far ? 0 : part_open(rc, p, why);
+	if (!r && part_delays_appends(rc, p->topic, p))
 		return -EAGAIN;
 	return r ?: part_append(p, PART_RECORDS(&rec, 1), NULL, NULL, &e->tombstone, why)
 			    ?: part_wait(p, PART_STABLE, &e->stored);
 }
 
-static int erase(struct broker *b, uint32_t uid, struct be_partition *p, const uint8_t *key,
-		 size_t len, struct completion *token, struct be_why *why)
+static int erase(struct read_ctx *rc, struct broker *b, uint32_t uid, struct be_partition *p,
+		 const uint8_t *key, size_t len, struct completion *token, struct be_why *why)
 {
 	struct pending_erase *e = malloc(sizeof(*e) + len);
 	int r;
@@ -186,7 +187,7 @@ static int erase(struct broker *b, uint32_t uid, struct be_partition *p, const u
 				     .token = token,
 				     .key_len = len };
 	memcpy(e->key_text, key, len);
-	r = get_tombstone(e, key, len, why) ?: commit(e, why);
+	r = get_tombstone(rc, e, key, len, why) ?: commit(e, why);
 	if (r == -EINPROGRESS) {
 		p->topic->refs++;
 		list_put(&b->trims, &e->link);
@@ -197,8 +198,8 @@ static int erase(struct broker *b, uint32_t uid, struct be_partition *p, const u
 	return r;
 }
 
-int control_erase(struct broker *b, const struct be_caller *caller, struct word text,
-		  struct completion *token, struct be_why *why)
+int control_erase(struct read_ctx *rc, struct broker *b, const struct be_caller *caller,
+		  struct word text, struct completion *token, struct be_why *why)
 {
 	const struct word verb = take_word(&text), topic = take_word(&text);
 	const struct word path = take_word(&text);
@@ -226,6 +227,6 @@ int control_erase(struct broker *b, const struct be_caller *caller, struct word 
 		return why_fail(why, r, "the key exceeds %u bytes", KEY_PATH_KEY_MAX);
 	if (r)
 		return why_fail(why, -EINVAL, USAGE);
-	return erase(b, caller->uid, t->parts[hash_partition(key, key_len, t->part_cnt)], key,
+	return erase(rc, b, caller->uid, t->parts[hash_partition(key, key_len, t->part_cnt)], key,
 		     key_len, token, why);
 }

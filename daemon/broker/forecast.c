@@ -20,8 +20,7 @@ struct forecast {
 	int64_t retention_ms, retention_bytes;
 	bool starts_compaction;
 
-	uint64_t since; /* parts_since() */
-	bool may_block;
+	struct read_ctx read;
 	uint32_t partition, sample; /* the next ones */
 	/* The current partition's sampled batches, and the sum of their keyless fractions. */
 	double batch_cnt, keyless_sum;
@@ -45,7 +44,7 @@ static int take_sample(struct forecast *f, struct be_partition *p, uint32_t cnt)
 	const struct part_view v = *part_view(p);
 	int64_t off = v.start + (int64_t)((double)(v.end - 1 - v.start) * f->sample / (cnt - 1));
 	const struct batch *batch;
-	int r = part_batch(p, MIN(off, v.end - 1), &batch);
+	int r = part_batch(&f->read, p, MIN(off, v.end - 1), &batch);
 
 	if (r == -EAGAIN)
 		return r;
@@ -69,8 +68,7 @@ static int measure(struct forecast *f, struct be_partition *p)
 	struct part_view v;
 	struct be_why why;
 	int64_t kept_off;
-	/* The second call refreshes a remote view. Alone, it would block on a local recovery. */
-	int r = part_open(p, &why) ?: part_open_since(p, f->since, &why);
+	int r = part_open(&f->read, p, &why);
 
 	if (r)
 		return r;
@@ -81,7 +79,7 @@ static int measure(struct forecast *f, struct be_partition *p)
 		return take_sample(f, p, sample_cnt);
 	kept_off = v.start;
 	if (f->retention_ms >= 0 && f->retention_ms < f->changed_ms)
-		r = part_offset_of_time(p, f->changed_ms - f->retention_ms, &kept_off);
+		r = part_offset_of_time(&f->read, p, f->changed_ms - f->retention_ms, &kept_off);
 	if (r)
 		return r;
 	cnt = (double)(v.end - v.start);
@@ -135,14 +133,12 @@ static int advance(struct forecast *f, const struct be_topic *t)
 	int64_t until_us = host_mono_us() + STEP_US;
 
 	while (f->partition < t->part_cnt) {
-		bool could_block = part_may_block(parts, f->may_block);
 		int r = measure(f, t->parts[f->partition]);
 
-		part_may_block(parts, could_block);
-		f->may_block = false;
+		f->read.may_block = false;
 		if (r == -EAGAIN) {
-			r = part_fetch(parts, &f->resumed);
-			f->may_block = !r;
+			r = part_fetch(&f->read, parts, &f->resumed);
+			f->read.may_block = !r;
 			return r ?: parts_take_turn(parts, &f->resumed);
 		}
 		if (r != -EINPROGRESS) {
@@ -161,10 +157,8 @@ static void step(struct completion *token, int err, const struct be_why *why)
 {
 	struct forecast *f = CONTAINER_OF(token, struct forecast, resumed);
 	const struct be_topic *t = host_topic_by_id(&f->b->host, f->topic_id);
-	uint64_t since = parts_begin(f->b->host.parts, f->since);
 	int r = t ? advance(f, t) : 0;
 
-	parts_begin(f->b->host.parts, since);
 	if (r == -EINPROGRESS)
 		return;
 	list_remove(&f->link);
@@ -190,7 +184,7 @@ void forecast_start(struct broker *b, const struct metadata_topic *mt,
 		return;
 	*f = wanted;
 	memcpy(f->topic_id, mt->id, 16);
-	f->since = parts_since(b->host.parts);
+	f->read.since = parts_round(b->host.parts);
 	list_init(&f->link);
 	list_put(&b->trims, &f->link);
 	if (!yields || parts_take_turn(b->host.parts, &f->resumed) != -EINPROGRESS)

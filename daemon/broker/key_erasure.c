@@ -266,7 +266,6 @@ static void step(struct timer *timer)
 	struct broker *b = CONTAINER_OF(timer, struct broker, key_erasure.step);
 	struct key_erasure *e = &b->key_erasure;
 	struct host *host = &b->host;
-	const bool was = part_may_block(host->parts, true);
 	const bool is_active = host->fs && host->ready && !parts_are_rejoining(host->parts);
 
 	if (!metadata_erasure_cnt(host_metadata(host)))
@@ -283,7 +282,6 @@ static void step(struct timer *timer)
 		if (at.mt->remote)
 			replace_objects(b, &at);
 	}
-	part_may_block(host->parts, was);
 	if (metadata_erasure_cnt(host_metadata(host)))
 		wake(b, e->phase ? POLL_MS : IDLE_MS);
 }

@@ -184,7 +184,7 @@ static int append_tombstone(struct search *s, struct be_why *why)
 			      .timestamp_ms = RECORD_NO_TIMESTAMP };
 	int r;
 
-	if (part_delays_appends(p->topic, p)) {
+	if (part_delays_appends(READ_NOW, p->topic, p)) {
 		step_in(s, POLL_MS);
 		return -EAGAIN;
 	}

@@ -73,8 +73,8 @@ struct host_ops {
 	int (*dlq_create)(struct host *host, const char *name, const struct be_caller *c,
 			  uint32_t mode, struct be_why *why);
 	/* Runs a line of cluster/control for a user who has no process here. */
-	int (*control)(struct host *host, const struct identity *who, const char *line,
-		       struct completion *token, struct be_why *why);
+	int (*control)(struct read_ctx *rc, struct host *host, const struct identity *who,
+		       const char *line, struct completion *token, struct be_why *why);
 	/* Adds a line to /errors, as soon as there is a mount. */
 	void (*note)(struct host *host, int err, uint32_t uid, const char *path, const char *text);
 	/* See cluster_scope(), cluster_is_lost() and schemas_are_short(). */

@@ -64,21 +64,17 @@ static int64_t current_term(const struct tenure *t, const struct be_topic *topic
 
 static void take_over(struct tenure *t, int64_t term)
 {
-	struct parts *parts = t->host->parts;
 	int64_t now_ms = t->host->mono_us / 1000;
 	char message[SENTENCE_MAX] = "";
-	uint64_t since;
 	int r;
 
 	if (!t->since) {
 		t->began_ms = now_ms;
-		t->since = parts_since(parts);
+		t->since = parts_round(t->host->parts);
 	}
 	t->term = term;
 	t->load_cnt++;
-	since = parts_begin(parts, t->since);
 	r = t->ops->load(t, message) ?: t->ops->take_over(t, message);
-	parts_begin(parts, since);
 	if (!r) {
 		t->since = 0;
 		return;
@@ -144,7 +140,7 @@ int tenure_open_log(struct host *host, const char *topic, uint32_t partition,
 		return -ENOENT;
 	PRE(t->internal && partition < t->part_cnt);
 	*ret = t->parts[partition];
-	return part_open_now(*ret, &why);
+	return part_open_now(READ_NOW, *ret, &why);
 }
 
 int tenure_append(struct be_partition *log, const struct record *recs, uint32_t cnt,

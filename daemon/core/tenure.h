@@ -46,7 +46,7 @@ struct tenure {
 
 	/* Private. */
 	int64_t retry_ms; /* monotonic; no load starts before this time */
-	uint64_t since;	  /* parts_since() at began_ms; 0: no load has been attempted */
+	uint64_t since;	  /* parts_round() at began_ms; 0: no load has been attempted */
 };
 
 void tenure_init(struct tenure *t, struct host *host, const struct tenure_ops *ops, uint32_t first,

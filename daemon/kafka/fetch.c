@@ -250,8 +250,9 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 		x->is_urgent = true;
 		return ERROR_NONE;
 	}
-	e->is_from_file = x->bytes < FILE_BYTES_MAX &&
-			  fetch_file_take(f, e, MIN(max, FILE_BYTES_MAX - x->bytes), &got);
+	e->is_from_file =
+		x->bytes < FILE_BYTES_MAX &&
+		fetch_file_take(&x->request->read, f, e, MIN(max, FILE_BYTES_MAX - x->bytes), &got);
 	len = e->is_from_file ? 0 : fetch_ahead_take(f, e, max, q, &got);
 	x->ahead_bytes += len;
 	x->file_bytes += e->range.len;
@@ -259,11 +260,12 @@ static int put_records(struct pass *x, struct fetch_entry *e)
 	/* The first record is always returned, even if it exceeds the size limits. */
 	if (!len && fetch_has_room(f->rendered_max, x->bytes, e->max_bytes)) {
 		max = MIN(max, f->rendered_max - x->bytes);
-		err = fetch_records(f, e->part, e->offset, max, !x->bytes, q->out, &got);
+		err = fetch_records(&x->request->read, f, e->part, e->offset, max, !x->bytes,
+				    q->out, &got);
 		len = q->out->len - start;
 	}
 	/* The other partitions must not wait for the bucket. */
-	if (err == -EAGAIN && part_defer(e->part))
+	if (err == -EAGAIN && part_defer(&x->request->read, e->part))
 		return ERROR_NONE;
 	if (err == -EAGAIN) {
 		request_miss(x->request);

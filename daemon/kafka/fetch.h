@@ -171,14 +171,16 @@ void fetch_ahead_reset(struct fetch *f);
 /* ---- fetch_file.c ---- */
 /* Sets e->range to at most `max` bytes of the entry's records. Returns false if they need a copy.
  */
-bool fetch_file_take(const struct fetch *f, struct fetch_entry *e, size_t max, struct fetched *ret);
+bool fetch_file_take(struct read_ctx *rc, const struct fetch *f, struct fetch_entry *e, size_t max,
+		     struct fetched *ret);
 
 /* ---- fetch_records.c ---- */
 /* Appends the records from `offset` as Kafka batches: finished ones if the connection is lent, and
  * otherwise in the form that lib/protocol/socket.h describes. They take at most `max` bytes, except
  * for the first record or original if takes_first is set. An error, including -EAGAIN, is returned
  * only if nothing was appended. */
-MUST_CHECK int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
-			     size_t max, bool takes_first, struct buf *out, struct fetched *ret);
+MUST_CHECK int fetch_records(struct read_ctx *rc, const struct fetch *f, struct be_partition *p,
+			     int64_t offset, size_t max, bool takes_first, struct buf *out,
+			     struct fetched *ret);
 
 #endif

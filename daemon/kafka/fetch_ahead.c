@@ -108,14 +108,15 @@ static bool put_piece(const struct fetch *f, struct fetch_piece *piece, size_t m
 	struct host *host = f->front->host;
 	const struct be_topic *t = host_topic_by_serial(host, piece->topic);
 	struct be_partition *p = t && !topic_is_gone(t) ? t->parts[piece->number] : NULL;
+	struct read_ctx rc = {};
 	size_t start = out->len;
 	int err;
 
 	if (!p || !p->is_open || p->far)
 		return false;
-	err = fetch_records(f, p, piece->offset, max, false, out, &piece->got);
+	err = fetch_records(&rc, f, p, piece->offset, max, false, out, &piece->got);
 	/* The data is then probably in the page cache when the client asks for it. */
-	if (err == -EAGAIN && part_fetch(host->parts, NULL) != -EINPROGRESS)
+	if (err == -EAGAIN && part_fetch(&rc, host->parts, NULL) != -EINPROGRESS)
 		err = -EIO;
 	piece->len = out->len - start;
 	piece->leader_epoch = part_matched_epoch(p);
@@ -171,7 +172,7 @@ static bool awaits_output(const struct fetch *f)
 
 bool kafka_read_ahead(struct kafka_front *front)
 {
-	bool could_block = part_may_block(front->host->parts, false), has_more = false;
+	bool has_more = false;
 
 	LIST_FOREACH_SAFE(pos, tmp, &front->reading_ahead) {
 		struct fetch *f = LIST_ENTRY(pos, struct fetch, ahead.link);
@@ -183,6 +184,5 @@ bool kafka_read_ahead(struct kafka_front *front)
 		else
 			has_more = true;
 	}
-	part_may_block(front->host->parts, could_block);
 	return has_more;
 }

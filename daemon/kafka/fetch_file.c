@@ -9,7 +9,8 @@
  * consumer gets more records from a copy. */
 #define PARTIAL_RANGE_MIN (512U * KIB)
 
-bool fetch_file_take(const struct fetch *f, struct fetch_entry *e, size_t max, struct fetched *ret)
+bool fetch_file_take(struct read_ctx *rc, const struct fetch *f, struct fetch_entry *e, size_t max,
+		     struct fetched *ret)
 {
 	struct stream_files *files = stream_files_of(f->connection->stream);
 	struct stored_run run = { .offset = e->offset, .end = e->end, .max_len = max };
@@ -17,7 +18,7 @@ bool fetch_file_take(const struct fetch *f, struct fetch_entry *e, size_t max, s
 	int fd;
 
 	PRE(!e->range.files);
-	if (!files || !part_find_range(e->part, &run, &found) ||
+	if (!files || !part_find_range(rc, e->part, &run, &found) ||
 	    found.len < (run.is_full || found.next == e->end ? RANGE_MIN : PARTIAL_RANGE_MIN))
 		return false;
 	fd = files->hold(files, found.fd);

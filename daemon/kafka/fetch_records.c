@@ -170,7 +170,8 @@ static bool put_original(struct rendering *x, struct word batch, int64_t base, i
 
 /* Appends a run of stored batches. Returns 1 if the response can take more, 0 if it is full, or
  * -ENODATA if the next batch needs put_stored(). */
-static int put_run(struct rendering *x, const struct fetch *f, struct be_partition *p)
+static int put_run(struct read_ctx *rc, struct rendering *x, const struct fetch *f,
+		   struct be_partition *p)
 {
 	struct buf *out = x->writer.out;
 	size_t start = out->len;
@@ -181,7 +182,7 @@ static int put_run(struct rendering *x, const struct fetch *f, struct be_partiti
 	if (x->writer.cnt || f->plain_max || x->run_miss_cnt == RUN_MISSES_MAX ||
 	    f->version < SOCKET_FETCH_ZSTD_SINCE)
 		return -ENODATA;
-	part_read_run(p, &run, out);
+	part_read_run(rc, p, &run, out);
 	for (size_t pos = start, len; pos < out->len; pos += len) {
 		len = (size_t)wire_batch_len(out->data + pos, out->len - pos);
 		if (!compressed_is_portable((struct word){ (const char *)out->data + pos, len })) {
@@ -201,8 +202,8 @@ static int put_run(struct rendering *x, const struct fetch *f, struct be_partiti
 
 /* Sends a stored batch whole if possible. As with Kafka, the client skips the records before its
  * offset. Returns 1 if the response can take more. */
-static int put_stored(struct rendering *x, const struct fetch *f, struct be_partition *p,
-		      const struct batch *b)
+static int put_stored(struct read_ctx *rc, struct rendering *x, const struct fetch *f,
+		      struct be_partition *p, const struct batch *b)
 {
 	const struct batch_head *h = &b->head;
 	const struct word bytes = { (const char *)b->compressed, h->data_len };
@@ -216,7 +217,7 @@ static int put_stored(struct rendering *x, const struct fetch *f, struct be_part
 	    (h->codec != WIRE_ZSTD || f->version >= SOCKET_FETCH_ZSTD_SINCE) &&
 	    compressed_is_portable(bytes))
 		return put_original(x, bytes, h->base_offset, h->leader_epoch);
-	r = b->recs ? 0 : part_batch(p, x->offset, &b);
+	r = b->recs ? 0 : part_batch(rc, p, x->offset, &b);
 	if (r || !put_batch(x, b))
 		return r;
 	/* Consumers at the end of the log share a small batch. */
@@ -227,7 +228,7 @@ static int put_stored(struct rendering *x, const struct fetch *f, struct be_part
 
 /* The log ends with a gap or a skip. A commit marker at the last offset moves the consumer to
  * the end of the log. An empty batch would not change the position of a librdkafka consumer. */
-static void put_gap(struct rendering *x, struct be_partition *p)
+static void put_gap(struct read_ctx *rc, struct rendering *x, struct be_partition *p)
 {
 	/* The key has a version and a type. The value has a version and a coordinator epoch. */
 	static const uint8_t key[4] = { [3] = MARKER_COMMIT }, value[6];
@@ -236,7 +237,7 @@ static void put_gap(struct rendering *x, struct be_partition *p)
 				 .attributes = WIRE_CONTROL | WIRE_TRANSACTIONAL };
 	struct batch_epochs skip;
 
-	if (!part_epochs(p, x->end - 1, &skip))
+	if (!part_epochs(rc, p, x->end - 1, &skip))
 		w.leader_epoch = skip.leader_epoch;
 	wire_put_record(&w, &(struct record){ .offset = x->end - 1,
 					      .timestamp_ms = -1,
@@ -249,8 +250,9 @@ static void put_gap(struct rendering *x, struct be_partition *p)
 	x->offset = x->done.next = x->end;
 }
 
-int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset, size_t max,
-		  bool takes_first, struct buf *out, struct fetched *ret)
+int fetch_records(struct read_ctx *rc, const struct fetch *f, struct be_partition *p,
+		  int64_t offset, size_t max, bool takes_first, struct buf *out,
+		  struct fetched *ret)
 {
 	struct rendering x = { .writer = { .out = out, .omits_crc = !fetch_is_direct(f) },
 			       .start = out->len,
@@ -268,6 +270,7 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 		x.writer.leader_epoch = part_epoch(p);
 	}
 	part_cursor_init(&cursor, CURSOR_STORED, NULL);
+	cursor.request = rc;
 	/* Growing the buffer in steps would copy the records again. */
 	if (x.end - x.offset > BACKLOG_CNT)
 		stream_reserve(f->connection->stream, out, MIN(max, (size_t)FETCH_RENDERED_MAX));
@@ -286,7 +289,7 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 			x.done.original_len += original.len;
 			continue;
 		}
-		has_room = put_run(&x, f, p);
+		has_room = put_run(rc, &x, f, p);
 		if (!has_room)
 			break;
 		if (has_room > 0)
@@ -296,7 +299,7 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 			x.offset = got.to;
 			continue;
 		}
-		r = got.is_deleted ? -ESTALE : got.err ?: put_stored(&x, f, p, got.batch);
+		r = got.is_deleted ? -ESTALE : got.err ?: put_stored(rc, &x, f, p, got.batch);
 		/* Stop before a batch that will probably not fit, because the next fetch would have
 		 * to decode it again. */
 		if (r <= 0 || out->len + (out->len - before) > x.limit)
@@ -308,7 +311,7 @@ int fetch_records(const struct fetch *f, struct be_partition *p, int64_t offset,
 	r = r < 0 ? r : buf_err(&x.translated);
 	buf_fini(&x.translated);
 	if (x.offset > offset && x.offset >= x.end && out->len == x.start)
-		put_gap(&x, p);
+		put_gap(rc, &x, p);
 	/* A consumer receives only committed records. */
 	ERGO(x.done.cnt, offset < x.done.next && x.done.next <= x.end);
 	x.done.is_limited = x.offset < x.end;

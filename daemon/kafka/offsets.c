@@ -58,10 +58,10 @@ static int open_partition(struct request *r, struct be_partition *p, enum part_s
 }
 
 /* Finds the first record at or after the offset. Fails with -ENODATA if there is none. */
-static int record_at(struct be_partition *p, int64_t offset, struct found *ret)
+static int record_at(struct read_ctx *rc, struct be_partition *p, int64_t offset, struct found *ret)
 {
 	struct part_record rec;
-	int r = part_record(p, offset, &rec);
+	int r = part_record(rc, p, offset, &rec);
 
 	if (r)
 		return r;
@@ -72,27 +72,27 @@ static int record_at(struct be_partition *p, int64_t offset, struct found *ret)
 /* ---- ListOffsets ---- */
 
 /* Leaves *ret unchanged and fails with -ENODATA if all records are older. */
-static int find_time(struct be_partition *p, int64_t ts_ms, struct found *ret)
+static int find_time(struct read_ctx *rc, struct be_partition *p, int64_t ts_ms, struct found *ret)
 {
 	int64_t offset;
-	int r = part_offset_of_time(p, ts_ms, &offset);
+	int r = part_offset_of_time(rc, p, ts_ms, &offset);
 
-	return r ? r : record_at(p, MAX(offset, part_view(p)->start), ret);
+	return r ? r : record_at(rc, p, MAX(offset, part_view(p)->start), ret);
 }
 
 /* The view's largest timestamp may belong to a record that is deleted or not committed yet. In that
  * case a binary search finds the largest timestamp that some record still reaches. */
-static int find_max_time(struct be_partition *p, struct found *ret)
+static int find_max_time(struct read_ctx *rc, struct be_partition *p, struct found *ret)
 {
 	int64_t lo = 0, hi = part_view(p)->max_ts_ms;
-	int r = hi < 0 ? 0 : find_time(p, hi, ret);
+	int r = hi < 0 ? 0 : find_time(rc, p, hi, ret);
 
 	if (r != -ENODATA)
 		return r;
 	while (lo < hi) {
 		int64_t mid = lo + (hi - lo) / 2;
 
-		r = find_time(p, mid, ret);
+		r = find_time(rc, p, mid, ret);
 		if (r && r != -ENODATA)
 			return r;
 		if (r)
@@ -134,7 +134,7 @@ static int check_remote_end(struct request *r, struct be_partition *p)
 
 	if (!p->far || !part_may_lack(p))
 		return ERROR_NONE;
-	err = v->end > v->start ? part_epochs(p, v->end - 1, &last) : -ENODATA;
+	err = v->end > v->start ? part_epochs(&r->read, p, v->end - 1, &last) : -ENODATA;
 	if (err && err != -ENODATA)
 		return error_of_read(r, err);
 	return err || last.leader_epoch < part_leader_epoch(p) ? ERROR_NOT_LEADER : ERROR_NONE;
@@ -159,7 +159,8 @@ static int find_offset(struct request *r, struct be_partition *p, int64_t ts_ms,
 	} else if (ts_ms == LATEST_TIERED || ts_ms == EARLIEST_PENDING_UPLOAD) {
 		find_tiered(p, ts_ms, ret);
 	} else {
-		err = ts_ms == MAX_TIMESTAMP ? find_max_time(p, ret) : find_time(p, ts_ms, ret);
+		err = ts_ms == MAX_TIMESTAMP ? find_max_time(&r->read, p, ret)
+					     : find_time(&r->read, p, ts_ms, ret);
 	}
 	return error_of_read(r, err == -ENODATA ? 0 : err);
 }
@@ -224,14 +225,14 @@ void offsets_list(struct request *r)
 /* ---- OffsetForLeaderEpoch ---- */
 
 /* The records that compaction has removed after the end of an epoch may have belonged to it. */
-static int skip_compacted(struct be_partition *p, int64_t *offset)
+static int skip_compacted(struct read_ctx *rc, struct be_partition *p, int64_t *offset)
 {
 	struct batch_epochs next;
 	int r;
 
 	if (*offset < part_local_start(p) || *offset == part_view(p)->end)
 		return 0;
-	r = part_epochs(p, *offset, &next);
+	r = part_epochs(rc, p, *offset, &next);
 	if (!r || r == -ENODATA)
 		*offset = r ? part_view(p)->end : MAX(*offset, next.start);
 	return r == -ENODATA ? 0 : r;
@@ -239,7 +240,8 @@ static int skip_compacted(struct be_partition *p, int64_t *offset)
 
 /* Finds the first offset with a later epoch, by binary search, since epochs never decrease along a
  * log. Also returns the last epoch that has records before that offset. */
-static int find_epoch_end(struct be_partition *p, int32_t epoch, struct found *ret)
+static int find_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t epoch,
+			  struct found *ret)
 {
 	int64_t lo = part_view(p)->start, end = part_view(p)->end, hi = end;
 	const struct tier_extent *remote = part_remote(p);
@@ -248,13 +250,13 @@ static int find_epoch_end(struct be_partition *p, int32_t epoch, struct found *r
 	/* Clients ask after each failover. The search must not download records without need. */
 	if (remote && !p->far) {
 		int32_t last;
-		int r = part_epoch_end(p, epoch, &last, &hi);
+		int r = part_epoch_end(rc, p, epoch, &last, &hi);
 
 		if (r)
 			return r;
 		*ret = (struct found){ .offset = MAX(MIN(hi, end), lo),
 				       .epoch = last < 0 ? epoch : last };
-		return skip_compacted(p, &ret->offset);
+		return skip_compacted(rc, p, &ret->offset);
 	}
 	if (remote && remote->last_epoch >= 0 && remote->last_epoch <= epoch && remote->end > lo) {
 		lo = remote->end;
@@ -263,7 +265,7 @@ static int find_epoch_end(struct be_partition *p, int32_t epoch, struct found *r
 	while (lo < hi) {
 		int64_t mid = lo + (hi - lo) / 2;
 		struct batch_epochs at;
-		int r = part_epochs(p, mid, &at);
+		int r = part_epochs(rc, p, mid, &at);
 
 		if (r && r != -ENODATA)
 			return r;
@@ -299,7 +301,7 @@ static int find_epoch(struct request *r, struct be_partition *p, int32_t known, 
 		return known < current ? ERROR_FENCED_LEADER_EPOCH : ERROR_UNKNOWN_LEADER_EPOCH;
 	if (epoch > current)
 		return ERROR_NONE;
-	error = error_of_read(r, find_epoch_end(p, epoch, ret));
+	error = error_of_read(r, find_epoch_end(&r->read, p, epoch, ret));
 	if (!error && ret->offset == part_view(p)->end)
 		error = check_remote_end(r, p);
 	if (error || !may_end_later(p, ret->offset))

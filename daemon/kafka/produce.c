@@ -454,7 +454,7 @@ static bool find_partition(struct append *a, const struct be_topic *t, int error
 		a->partition = NULL;
 		return true;
 	}
-	if (part_delays_appends(t, p)) {
+	if (part_delays_appends(&a->request->read, t, p)) {
 		request_miss(a->request);
 		return false;
 	}

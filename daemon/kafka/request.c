@@ -57,20 +57,15 @@ static void schedule(struct request *r)
 
 static void run(struct request *r, request_step *step)
 {
-	struct parts *parts = r->host->parts;
-	uint64_t since = parts_begin(parts, r->since);
-	bool could_block = part_may_block(parts, r->may_block);
-
-	r->since = parts_since(parts);
+	r->read = (struct read_ctx){ .may_block = r->must_block,
+				     .since = r->read.since ?: parts_round(r->host->parts) };
 	r->next = NULL;
-	r->may_block = false;
+	r->must_block = false;
 	r->open_cnt = r->load_cnt = 0;
 	/* A token that is completed during the step must not schedule the next one yet. */
 	r->wait_cnt++;
 	step(r);
 	r->wait_cnt--;
-	part_may_block(parts, could_block);
-	parts_begin(parts, since);
 	charge(r, r->copy.len + r->response.len);
 	r->is_rejected = r->q.in.err || buf_err(&r->response) || r->response.len > RESPONSE_MAX;
 	if (r->is_rejected)
@@ -287,8 +282,9 @@ void request_restart(struct request *r)
 
 void request_miss(struct request *r)
 {
-	if (r->load_cnt++ < LOADS_MAX && !request_count(r, part_fetch(r->host->parts, &r->token)))
-		r->may_block = true;
+	if (r->load_cnt++ < LOADS_MAX &&
+	    !request_count(r, part_fetch(&r->read, r->host->parts, &r->token)))
+		r->must_block = true;
 }
 
 int request_open(struct request *r, struct be_partition *p, struct be_why *why)
@@ -297,7 +293,7 @@ int request_open(struct request *r, struct be_partition *p, struct be_why *why)
 
 	if (!p->is_open && !p->far && r->open_cnt++ >= OPENS_MAX)
 		return -EAGAIN;
-	err = part_open(p, why);
+	err = part_open(&r->read, p, why);
 	if (err == -EAGAIN)
 		request_miss(r);
 	return err;

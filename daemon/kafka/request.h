@@ -80,8 +80,8 @@ struct request {
 	struct buf copy;
 	size_t body_pos, header_len;
 	size_t charged; /* to its connection, or else directly to the memory budget */
-	uint64_t since;
-	bool may_block, is_sure;
+	struct read_ctx read;
+	bool must_block, is_sure;
 	unsigned open_cnt, load_cnt; /* in the current step */
 	struct list all_link, run_link;
 };

@@ -172,7 +172,7 @@ static int advance(struct pull *p, struct be_why *why)
 	const struct mirror_partition *mp = &m->partitions[p->part->number];
 	enum pull_mode mode = pull_topic(p)->mode;
 	int32_t source_epoch = -1;
-	int r = part_open(p->part, why);
+	int r = part_open(READ_NOW, p->part, why);
 
 	if (r || !pull_leads(p))
 		return r ? r : -EAGAIN;
@@ -184,7 +184,7 @@ static int advance(struct pull *p, struct be_why *why)
 	else if (p->known_end == part_written(p->part) && p->epoch == part_epoch(p->part))
 		source_epoch = p->known_epoch;
 	else
-		r = part_source_epoch(p->part, &source_epoch);
+		r = part_source_epoch(READ_NOW, p->part, &source_epoch);
 	/* A failover must not depend on a readable last batch. */
 	if (mode == MODE_RELEASE && r != -EAGAIN)
 		return release(p, mp->is_diverged ? -1 : source_epoch);

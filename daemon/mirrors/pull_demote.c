@@ -31,10 +31,7 @@ static int compare(struct pull *p, const struct mirror_demotion *d)
 	int r = 0;
 
 	if (d->copied_end > start && d->copied_epoch >= 0) {
-		bool was = part_may_block(p->part->topic->all, true);
-
-		r = part_epoch_end(p->part, d->copied_epoch, &epoch, &end);
-		part_may_block(p->part->topic->all, was);
+		r = part_epoch_end(READ_NOW, p->part, d->copied_epoch, &epoch, &end);
 	}
 	if (r)
 		return r;

@@ -290,7 +290,7 @@ bool pull_on_message(struct link *l, const struct mirror_message *m)
 		pull_retry(p, 1);
 	else if (m->type == MIRROR_STATE)
 		on_state(p, m);
-	else if (part_delays_appends(p->part->topic, p->part))
+	else if (part_delays_appends(READ_NOW, p->part->topic, p->part))
 		return false;
 	else
 		import(p, m);

@@ -93,8 +93,8 @@ static void send_status(struct session *s)
 		session_life(s)->owes_ms = s->sent_ms;
 	s->generation = metadata_generation(host_metadata(host));
 	snprintf(s->place, sizeof(s->place), "%s", host->kafka.address);
-	frame.err = s->all->text(host, BE_TEXT_CONTROLLER, NULL, &controller)
-			    ?: s->all->text(host, BE_TEXT_BROKERS, NULL, &brokers);
+	frame.err = s->all->text(READ_NOW, host, BE_TEXT_CONTROLLER, NULL, &controller)
+			    ?: s->all->text(READ_NOW, host, BE_TEXT_BROKERS, NULL, &brokers);
 	socket_frame_begin(&frame);
 	gateway_status_encode(&(struct gateway_status){ s->generation,
 							{ (char *)controller.data, controller.len },

@@ -11,8 +11,8 @@
 struct gateway_reports;
 
 /* Renders a status file. */
-typedef int gateway_reports_text(struct host *host, enum be_text what, struct be_topic *t,
-				 struct buf *out);
+typedef int gateway_reports_text(struct read_ctx *rc, struct host *host, enum be_text what,
+				 struct be_topic *t, struct buf *out);
 
 /* Offers the service. Returns NULL if there is no memory. */
 struct gateway_reports *gateway_reports_new(struct host *host, struct streams *streams,

@@ -32,7 +32,7 @@ MUST_CHECK int tiering_repair(struct tiering *all, struct completion *token, str
 /* Starts a backup, or another one after the current one. */
 MUST_CHECK int tiering_backup(struct tiering *all, struct be_why *why);
 /* Appends the content of cluster/backup. Returns -EAGAIN like part_open(). */
-MUST_CHECK int tiering_backup_text(struct tiering *all, struct buf *out);
+MUST_CHECK int tiering_backup_text(struct read_ctx *rc, struct tiering *all, struct buf *out);
 /* Starts no more work, because the broker is shutting down. */
 void tiering_stop(struct tiering *all);
 

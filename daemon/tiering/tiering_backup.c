@@ -338,16 +338,16 @@ static int64_t pending_bytes(struct be_topic *t, const struct metadata_topic *mt
 	return (int64_t)sum;
 }
 
-static int load_ends(struct be_topic *t)
+static int load_ends(struct read_ctx *rc, struct be_topic *t)
 {
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		r = part_refresh(t->parts[i]) ?: r;
-	return r ?: part_open_logs(t);
+		r = part_refresh(rc, t->parts[i]) ?: r;
+	return r ?: part_open_logs(rc, t);
 }
 
-int tiering_backup_text(struct tiering *all, struct buf *out)
+int tiering_backup_text(struct read_ctx *rc, struct tiering *all, struct buf *out)
 {
 	struct tier_backup *b = all->backup;
 	const struct metadata *md = metadata_of(b);
@@ -356,7 +356,7 @@ int tiering_backup_text(struct tiering *all, struct buf *out)
 
 	for (uint32_t i = 0; (!r || r == -EAGAIN) && (mt = metadata_live_topic_at(md, i)); i++)
 		if (metadata_tier_use(md, mt) == TIER_USED)
-			r = load_ends(host_stored_topic(all->host, mt->id)) ?: r;
+			r = load_ends(rc, host_stored_topic(all->host, mt->id)) ?: r;
 	if (r)
 		return r;
 	put_summary(b, out);

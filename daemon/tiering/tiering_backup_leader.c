@@ -27,7 +27,7 @@ static enum outcome advance(struct tiering *all, struct tier_part *tp)
 	struct be_partition *p = tp->part;
 	struct be_why why;
 
-	if (!all->host->bucket || (!p->log && part_open(p, &why)) || !p->log ||
+	if (!all->host->bucket || (!p->log && part_open(READ_NOW, p, &why)) || !p->log ||
 	    !tier_is_leader(p) || p->must_resume)
 		return PENDING;
 	if (tp->backup.round != all->leading.round)

@@ -126,7 +126,7 @@ struct tier_job {
 	bool is_requesting;
 	struct disk_req disk;
 	bool is_unsubmitted;
-	bool may_block; /* missing bytes cannot be loaded in the background */
+	struct read_ctx read; /* it blocks if missing bytes cannot be loaded in the background */
 	struct completion done;
 	struct be_why why;
 };

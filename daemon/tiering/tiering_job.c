@@ -354,8 +354,8 @@ void job_propose(struct tier_job *j, struct tier_change *change, void (*next)(st
 
 void job_fetch(struct tier_job *j, void (*again)(struct tier_job *j))
 {
-	int r = part_fetch(j->all->host->parts, job_token(j));
+	int r = part_fetch(&j->read, j->all->host->parts, job_token(j));
 
-	j->may_block = !r;
+	j->read.may_block = !r;
 	job_await(j, r, again);
 }

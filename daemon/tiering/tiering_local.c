@@ -252,19 +252,18 @@ static void begin_trim(struct tier_job *j)
 	const struct tier_extent *old = &j->remote.extent;
 	struct tier_change change = { .action = TIER_TRIM };
 	struct tier_extent *e = &change.next.extent;
-	struct parts *parts = j->all->host->parts;
 	struct plog *log = j->part->log;
-	bool was = part_may_block(parts, true);
 	int r = 0;
 
+	j->read.may_block = true;
 	e->start = e->end = j->tp->trim_to;
 	e->start_pos = old->end_pos;
 	if (e->start > old->end)
 		r = plog_epoch_before(log, e->start, &e->last_epoch);
 	if (!r && e->start != old->end)
-		r = e->start >= log->start_offset ? plog_offset_to_pos(log, e->start, &e->start_pos)
-						  : part_pos_of(j->part, e->start, &e->start_pos);
-	part_may_block(parts, was);
+		r = e->start >= log->start_offset
+			    ? plog_offset_to_pos(log, e->start, &e->start_pos)
+			    : part_pos_of(&j->read, j->part, e->start, &e->start_pos);
 	/* After a gap that compaction has left, the next record may be past the extent. */
 	if (e->start < old->end)
 		e->start_pos = MIN(e->start_pos, old->end_pos);

@@ -110,13 +110,15 @@ static int apply_producer(struct offsets_copy *c, const struct record *rec)
 }
 
 /* Reads one batch. The coordinator reports corruption, and the copy skips it. */
-static int read_batch(struct offsets_copy *c, struct be_partition *p, uint32_t *work)
+static int read_batch(struct read_ctx *rc, struct offsets_copy *c, struct be_partition *p,
+		      uint32_t *work)
 {
 	struct part_cursor cursor;
 	struct part_reading got;
 	int r;
 
 	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
+	cursor.request = rc;
 	part_cursor_seek(&cursor, p, c->next[c->idx], c->end);
 	part_cursor_next(&cursor, &got);
 	r = got.err;
@@ -138,15 +140,15 @@ static int read_batch(struct offsets_copy *c, struct be_partition *p, uint32_t *
 }
 
 /* Fails with -ERANGE if the log has lost records that the copy has. */
-static int read_partition(struct offsets_copy *c, struct be_partition *p, uint32_t *work,
-			  struct be_why *why)
+static int read_partition(struct read_ctx *rc, struct offsets_copy *c, struct be_partition *p,
+			  uint32_t *work, struct be_why *why)
 {
 	int64_t *next = &c->next[c->idx];
 	int r;
 
 	if (!p->replica && part_has_ends(p) && part_view(p)->end == *next)
 		return 0;
-	r = part_open(p, why);
+	r = part_open(rc, p, why);
 	if (r)
 		return r;
 	if (part_view(p)->end < *next)
@@ -154,7 +156,7 @@ static int read_partition(struct offsets_copy *c, struct be_partition *p, uint32
 	if (!c->end)
 		c->end = part_view(p)->end;
 	while (!r && *next < c->end)
-		r = *work < WORK_MAX ? read_batch(c, p, work) : -EINPROGRESS;
+		r = *work < WORK_MAX ? read_batch(rc, c, p, work) : -EINPROGRESS;
 	if (r)
 		snprintf(why->text, sizeof(why->text), "%s partition %u: %s", p->topic->name,
 			 c->idx, log_errno_name(r));
@@ -170,7 +172,8 @@ static struct be_topic *topic_of(const struct offsets_copy *c, struct host *host
 	return host_topic_find(host, shards) ?: host_topic_find(host, PRODUCERS_TOPIC);
 }
 
-int offsets_copy_update(struct offsets_copy *c, struct host *host, struct be_why *why)
+int offsets_copy_update(struct read_ctx *rc, struct offsets_copy *c, struct host *host,
+			struct be_why *why)
 {
 	struct be_topic *t = topic_of(c, host);
 	uint32_t work = 0;
@@ -189,7 +192,7 @@ int offsets_copy_update(struct offsets_copy *c, struct host *host, struct be_why
 	if (!c->next)
 		return -ENOMEM;
 	for (; c->idx < t->part_cnt; c->idx++, c->end = 0) {
-		r = read_partition(c, t->parts[c->idx], &work, why);
+		r = read_partition(rc, c, t->parts[c->idx], &work, why);
 		if (r)
 			break;
 	}
@@ -242,15 +245,15 @@ void offsets_copy_put(const struct offsets_copy *c, struct host *host, struct bu
 /* ---- Log ends ---- */
 
 /* The end is INT64_MAX if it is unknown, and 0 if the log has nothing to upload. */
-static int read_end(struct be_partition *p, int64_t *ret)
+static int read_end(struct read_ctx *rc, struct be_partition *p, int64_t *ret)
 {
 	struct be_why why;
 	int r = 0;
 
 	if (p->far)
-		r = part_refresh(p);
+		r = part_refresh(rc, p);
 	else if (!p->must_resume && !part_has_ends(p))
-		r = part_open(p, &why);
+		r = part_open(rc, p, &why);
 	if (r == -EAGAIN)
 		return r;
 	*ret = INT64_MAX;
@@ -262,7 +265,8 @@ static int read_end(struct be_partition *p, int64_t *ret)
 	return 0;
 }
 
-static int put_ends(const struct metadata_topic *mt, struct be_topic *t, struct buf *out)
+static int put_ends(struct read_ctx *rc, const struct metadata_topic *mt, struct be_topic *t,
+		    struct buf *out)
 {
 	struct buf value = { 0 };
 	int r = 0;
@@ -270,7 +274,7 @@ static int put_ends(const struct metadata_topic *mt, struct be_topic *t, struct 
 	for (uint32_t i = 0; i < MIN(t->part_cnt, mt->partition_cnt); i++) {
 		int64_t end = 0;
 
-		r = read_end(t->parts[i], &end) ?: r;
+		r = read_end(rc, t->parts[i], &end) ?: r;
 		if (end <= mt->remote[i].extent.end)
 			continue;
 		buf_put_le32(&value, i);
@@ -285,7 +289,7 @@ static int put_ends(const struct metadata_topic *mt, struct be_topic *t, struct 
 	return r;
 }
 
-int offsets_read_ends(struct host *host, struct buf *out)
+int offsets_read_ends(struct read_ctx *rc, struct host *host, struct buf *out)
 {
 	const struct metadata *md = host_metadata(host);
 	const struct metadata_topic *mt;
@@ -296,7 +300,7 @@ int offsets_read_ends(struct host *host, struct buf *out)
 		struct be_topic *t = host_stored_topic(host, mt->id);
 
 		if (t && metadata_tier_use(md, mt) == TIER_USED)
-			r = put_ends(mt, t, out) ?: r;
+			r = put_ends(rc, mt, t, out) ?: r;
 	}
 	return buf_err(out) ?: r;
 }

@@ -26,12 +26,13 @@ struct offsets_copy {
  * part_fetch() must load data first, or -EINPROGRESS if other requests should run first. Call it
  * again in both cases. Other errors fill in why.
  */
-MUST_CHECK int offsets_copy_update(struct offsets_copy *c, struct host *host, struct be_why *why);
+MUST_CHECK int offsets_copy_update(struct read_ctx *rc, struct offsets_copy *c, struct host *host,
+				   struct be_why *why);
 /* Appends the records to a snapshot. */
 void offsets_copy_put(const struct offsets_copy *c, struct host *host, struct buf *out);
 /* Replaces `out` with a snapshot's records of the kind TIER_ENDS_RECORD. Returns 0, -ENOMEM, or
  * -EAGAIN if part_fetch() must load data first. */
-MUST_CHECK int offsets_read_ends(struct host *host, struct buf *out);
+MUST_CHECK int offsets_read_ends(struct read_ctx *rc, struct host *host, struct buf *out);
 /* Leaves an empty copy. */
 void offsets_copy_fini(struct offsets_copy *c);
 

@@ -101,7 +101,6 @@ static int64_t evict_early(struct tiering *all, struct tier_part *tp)
 static void check_limits(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
 {
 	const struct tier_topic *tt = tp->part->topic->tiering;
-	bool was = part_may_block(all->host->parts, true);
 	int64_t offset;
 
 	tp->checked_ms = host_round_ms(all->host);
@@ -127,7 +126,6 @@ static void check_limits(struct tiering *all, struct tier_part *tp, const struct
 						   tt->retention_ms);
 		tp->trim_to = MAX(tp->trim_to, offset);
 	}
-	part_may_block(all->host->parts, was);
 }
 
 /* As without tiering, the limits are checked at most once per log.retention.check.interval.ms. */

@@ -283,7 +283,6 @@ static void pass_corrupt_batch(struct tier_job *j)
 	const struct tier_span built = x->u.builder.range.span;
 	const struct batch *b;
 	int64_t from;
-	bool was;
 	int r;
 
 	if (built.end > x->at) {
@@ -292,11 +291,9 @@ static void pass_corrupt_batch(struct tier_job *j)
 		build(x);
 		return;
 	}
-	was = part_may_block(j->all->host->parts, true);
 	r = plog_pass_damage(j->part->log, x->at, &from, &x->local_start, &b);
 	if (!r)
 		r = plog_offset_to_pos(j->part->log, x->local_start, &x->local_pos);
-	part_may_block(j->all->host->parts, was);
 	if (r || x->local_start <= x->at)
 		job_end(j, r ?: -EIO);
 	else

@@ -61,8 +61,8 @@ struct tier_snapshots {
 	void (*next)(struct tier_snapshots *s);
 	struct completion done;
 	struct bucket_req req;
-	bool is_requesting, may_block;
-	uint64_t since; /* parts_since() */
+	bool is_requesting;
+	struct read_ctx read;
 	struct be_why why;
 	char after[BUCKET_KEY_MAX + 1];
 	struct buf names; /* struct tier_snapshot_name, oldest first */
@@ -155,7 +155,7 @@ static void end(struct tier_snapshots *s, int err)
 	s->serving = 0;
 	if (s->final == FINAL_WANTED || is_requested(s))
 		s->due_ms = err ? host_round_ms(s->all->host) + BACKOFF_SHORT_MS : 0;
-	s->is_running = s->may_block = s->has_offsets = s->has_listing = s->has_ends = false;
+	s->is_running = s->read.may_block = s->has_offsets = s->has_listing = s->has_ends = false;
 	s->locked_cnt = 0;
 	s->why.text[0] = s->after[0] = '\0';
 	s->name_idx = 0;
@@ -319,7 +319,7 @@ static void read_offsets(struct tier_snapshots *s);
 static void read_again(struct tier_snapshots *s)
 {
 	s->has_listing = true;
-	s->since = parts_since(s->all->host->parts);
+	s->read.since = parts_round(s->all->host->parts);
 	read_offsets(s);
 }
 
@@ -383,23 +383,20 @@ static void list(struct tier_snapshots *s)
 static void read_offsets(struct tier_snapshots *s)
 {
 	struct parts *parts = s->all->host->parts;
-	uint64_t since = parts_begin(parts, s->since);
-	bool was = part_may_block(parts, s->may_block);
-	int r = s->has_offsets ? 0 : offsets_copy_update(&s->offsets, s->all->host, &s->why);
+	int r = s->has_offsets ? 0
+			       : offsets_copy_update(&s->read, &s->offsets, s->all->host, &s->why);
 
 	s->has_offsets = !r;
 	if (!r && s->has_listing && !s->has_ends && s->offsets.tree) {
-		r = offsets_read_ends(s->all->host, &s->ends);
+		r = offsets_read_ends(&s->read, s->all->host, &s->ends);
 		s->has_ends = !r;
 	}
 	if (!r)
-		r = offsets_copy_update(&s->producers, s->all->host, &s->why);
-	part_may_block(parts, was);
-	parts_begin(parts, since);
-	s->may_block = false;
+		r = offsets_copy_update(&s->read, &s->producers, s->all->host, &s->why);
+	s->read.may_block = false;
 	if (r == -EAGAIN) {
-		r = part_fetch(parts, &s->done);
-		s->may_block = !r;
+		r = part_fetch(&s->read, parts, &s->done);
+		s->read.may_block = !r;
 		await(s, r ? r : parts_take_turn(parts, &s->done), read_offsets);
 	} else if (r == -EINPROGRESS) {
 		await(s, parts_take_turn(parts, &s->done), read_offsets);
@@ -459,7 +456,7 @@ void snapshots_step(struct tier_snapshots *s)
 	s->is_running = true;
 	if (s->final && s->is_checked)
 		s->final = FINAL_RUNNING;
-	s->since = parts_since(host->parts);
+	s->read.since = parts_round(host->parts);
 	s->only_lists = !s->is_checked || !may_write(s);
 	s->serving = !s->only_lists && is_requested(s) ? s->requested : 0;
 	if (s->only_lists)

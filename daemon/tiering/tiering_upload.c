@@ -190,7 +190,6 @@ static void read_block(struct tier_job *j)
 	struct host *host = j->all->host;
 	struct plog *log = j->part->log;
 	int64_t next;
-	bool was;
 	int r;
 
 	/* A value may be uploaded already, and compaction may have removed its tombstone since. */
@@ -199,13 +198,10 @@ static void read_block(struct tier_job *j)
 		return;
 	}
 	buf_reset(&u->export);
-	parts_miss_disk(host->parts);
 	host->disk->round++;
-	was = part_may_block(host->parts, j->may_block);
-	r = store_export(host->store, log, u->builder.range.span.end, EXPORT_BYTES, &u->export,
-			 &next);
-	part_may_block(host->parts, was);
-	j->may_block = false;
+	r = part_export_log(&j->read, j->part, u->builder.range.span.end, EXPORT_BYTES, &u->export,
+			    &next);
+	j->read.may_block = false;
 	if (r == -EIO && u->on_corrupt && !part_may_repair(j->part)) {
 		u->on_corrupt(j);
 		return;

@@ -134,18 +134,16 @@ static void on_step(struct timer *timer)
 	struct erasure *e = CONTAINER_OF(timer, struct erasure, step);
 	struct host *host = e->host;
 	int64_t now_ms = host->mono_us / 1000;
-	bool was, is_done;
+	bool is_done;
 
 	if (!host->fs || !host->ready || parts_are_rejoining(host->parts)) {
 		timer_arm(&host->timers, timer, now_ms + URGENT_MS);
 		return;
 	}
-	was = part_may_block(host->parts, true);
 	/* The first pass leaves few records to search, and leaves them in the page cache. */
 	is_done = !e->pass || remove_orphans(e);
 	if (is_done)
 		erasure_begin_logs(host);
-	part_may_block(host->parts, was);
 	if (!is_done) {
 		timer_arm(&host->timers, timer, now_ms + 1);
 		return;

@@ -65,7 +65,7 @@ static enum content probe(struct be_topic *t, unsigned *budget)
 	struct be_why why;
 
 	if (at->life != t->life)
-		*at = (struct topic_probe){ .life = t->life, .since = parts_since(t->all) };
+		*at = (struct topic_probe){ .life = t->life, .since = parts_round(t->all) };
 	for (uint32_t i = at->empty_cnt; !at->has_records && i < t->part_cnt && *budget; i++) {
 		struct be_partition *p = t->parts[i];
 		bool is_open;
@@ -73,7 +73,7 @@ static enum content probe(struct be_topic *t, unsigned *budget)
 		if (part_is_offline(p))
 			break;
 		--*budget;
-		is_open = !(p->far ? part_open_since(p, at->since, &why) : part_open(p, &why));
+		is_open = !part_open(&(struct read_ctx){ .since = at->since }, p, &why);
 		at->has_records = is_open && part_view(p)->start < part_view(p)->end;
 		is_pending |= !is_open || part_may_lack(p);
 		at->empty_cnt += !is_pending;

@@ -26,8 +26,8 @@ bool group_is_control(enum node_kind kind);
  * selects a format. */
 bool group_is_misnamed(struct fs *fs, const char *name);
 /* Appends what a group's file reads as; nothing where it has nothing to say. */
-MUST_CHECK int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c,
-			  struct buf *out, struct be_why *why);
+MUST_CHECK int group_fill(struct read_ctx *rc, struct fs *fs, const struct where *w,
+			  const struct be_caller *c, struct buf *out, struct be_why *why);
 /* A write is repeated after a change of coordinator, a reload or a crash. If both functions return
  * true, the repetition may have been refused because the first attempt took effect. */
 bool group_is_unsafe_to_repeat(enum node_kind kind, const void *text, size_t len);

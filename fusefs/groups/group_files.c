@@ -20,26 +20,26 @@ bool group_is_control(enum node_kind kind)
 	       kind == NODE_ACK || kind == NODE_OFFSET || kind == NODE_GROUP_CONFIG;
 }
 
-int group_fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
-	       struct be_why *why)
+int group_fill(struct read_ctx *rc, struct fs *fs, const struct where *w, const struct be_caller *c,
+	       struct buf *out, struct be_why *why)
 {
 	const char *topic;
 
 	switch (w->kind) {
 	case NODE_GROUP_CONFIG:
-		return be_group_text(fs->host, BE_TEXT_GROUP_CONFIG, w->group, c, out, why);
+		return be_group_text(rc, fs->host, BE_TEXT_GROUP_CONFIG, w->group, c, out, why);
 	case NODE_STATE:
-		return be_group_text(fs->host, BE_TEXT_GROUP_STATE, w->group, c, out, why);
+		return be_group_text(rc, fs->host, BE_TEXT_GROUP_STATE, w->group, c, out, why);
 	case NODE_LAG:
-		return be_group_text(fs->host, BE_TEXT_GROUP_LAG, w->group, c, out, why);
+		return be_group_text(rc, fs->host, BE_TEXT_GROUP_LAG, w->group, c, out, why);
 	case NODE_GROUP_LIST:
 		group_list_parse_name(w->node->name, &topic);
-		return be_group_list(fs->host, w->group, topic, c, out, why);
+		return be_group_list(rc, fs->host, w->group, topic, c, out, why);
 	case NODE_MEMBER:
 		return be_member_text(fs->host, w->group, w->node->name, c, out);
 	case NODE_OFFSET:
 		return be_group_check_shown(fs->host, c, w->topic, why)
-			       ?: be_group_offset_text(fs->host, w->group, w->topic,
+			       ?: be_group_offset_text(rc, fs->host, w->group, w->topic,
 						       w->node->view.partition, out, why);
 	default: /* commit, seek, reject, and join where it is not read-write */
 		return 0;
@@ -122,8 +122,8 @@ void group_write(struct fs *fs, struct fs_req *req, struct handle *h, const stru
 		p->finish = wr->flags & (O_SYNC | O_DSYNC) ? group_sync_parked : NULL;
 		c.tgid = handle_tgid(h, c.pid);
 		c.node = guest_node(fs);
-		r = be_group_write(fs->host, h->group, file_of(h->kind), &c, h->topic,
-				   h->view.partition, wr->data, wr->len, token, &why);
+		r = be_group_write(fs_reading(req, true), fs->host, h->group, file_of(h->kind), &c,
+				   h->topic, h->view.partition, wr->data, wr->len, token, &why);
 	}
 	if (h->kind == NODE_SEEK)
 		save_seeks(fs);

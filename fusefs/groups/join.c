@@ -127,8 +127,8 @@ static int resume_join(struct fs *fs, struct handle *h, const struct buf *b, str
 }
 
 /* With a state, the file continues as its member. */
-static int join_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		     struct be_why *why)
+static int join_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		     struct be_caller *c, struct be_why *why)
 {
 	struct member_opening o;
 	struct be_claim claim;
@@ -250,7 +250,7 @@ static void join_read(struct file_read *rd)
 	buf_reset(&j->line);
 	j->given = 0;
 	r = h->has_lost_member ? -EHOSTUNREACH
-			       : be_member_begin(rd->fs->host, h->member,
+			       : be_member_begin(rd->read, rd->fs->host, h->member,
 						 handle_tgid(h, rd->req->caller.pid), &why);
 	if (!r)
 		r = be_member_line(rd->fs->host, h->member, &j->line);
@@ -269,7 +269,7 @@ static void join_read(struct file_read *rd)
 	member_read_ends(rd->fs, h);
 }
 
-static bool join_ready(struct fs *fs, struct handle *h)
+static bool join_ready(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	const struct join *j = h->priv;
 

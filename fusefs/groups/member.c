@@ -20,12 +20,12 @@ const char *member_topic(const struct handle *h, char ret[NODE_NAME_MAX + 1])
 	return ret;
 }
 
-static int member_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		       struct be_why *why)
+static int member_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		       struct be_caller *c, struct be_why *why)
 {
 	char topic[NODE_NAME_MAX + 1];
 	struct member_opening o;
-	int r = stream_note_ends(fs, h, why);
+	int r = stream_note_ends(rc, fs, h, why);
 
 	if (r)
 		return r;
@@ -292,7 +292,7 @@ int member_give(struct take *t, struct give *g, int64_t off, int64_t to)
 	int r;
 
 	if (h->group->counts_deliveries) {
-		r = be_member_deliver(fs->host, h->member, g->part, off, &t->why);
+		r = be_member_deliver(t->read, fs->host, h->member, g->part, off, &t->why);
 		if (r)
 			return r == -ENOMSG ? 1 : r;
 	}
@@ -300,7 +300,7 @@ int member_give(struct take *t, struct give *g, int64_t off, int64_t to)
 	if (r == -EINPROGRESS)
 		g->promised = to;
 	if (!r && stream_of(h)->claim.token) {
-		g->epoch = be_epoch_before(g->part, to);
+		g->epoch = be_epoch_before(t->read, g->part, to);
 		if (g->epoch < 0)
 			g->epoch = part_leader_epoch(g->part);
 	}
@@ -346,16 +346,17 @@ int member_overtaken(struct take *t, struct give *g)
  * nothing else tells its ends. -ESTALE: the reader is to be told that it begins elsewhere than the
  * group was. -EINPROGRESS: it gives nothing now, and fs_on_member() says when it may.
  */
-static int position(struct fs *fs, struct handle *h, struct give *g, struct be_why *why)
+static int position(struct read_ctx *rc, struct fs *fs, struct handle *h, struct give *g,
+		    struct be_why *why)
 {
-	int r = part_is_away(g->part) ? -EINPROGRESS : give_check(fs, g);
+	int r = part_is_away(g->part) ? -EINPROGRESS : give_check(rc, fs, g);
 
 	if (r || g->positioned)
 		return r;
 	if (!part_has_ends(g->part))
-		r = part_open(g->part, why);
+		r = part_open(rc, g->part, why);
 	if (!r)
-		r = be_member_position(fs->host, h->member, g->part, &g->next, why);
+		r = be_member_position(rc, fs->host, h->member, g->part, &g->next, why);
 	g->positioned = !r;
 	if (!r || r == -ESTALE)
 		g->told = g->next;
@@ -389,7 +390,7 @@ static int pick(struct take *t, struct give **ret)
 
 		if (g->leaving || topic_is_gone(g->part->topic))
 			continue;
-		r = position(t->fs, t->h, g, &t->why);
+		r = position(t->read, t->fs, t->h, g, &t->why);
 		if (r == -EINPROGRESS)
 			continue;
 		if (r == -ESTALE) {
@@ -397,7 +398,7 @@ static int pick(struct take *t, struct give **ret)
 			return resume(t, g);
 		}
 		if (!r && !g->part->is_open && has_next(t->fs, g))
-			r = part_open(g->part, &t->why);
+			r = part_open(t->read, g->part, &t->why);
 		if (r)
 			return r;
 		if (part_has_whole_history(g->part))
@@ -489,7 +490,7 @@ static int begin_reopened(struct take *t)
 {
 	struct stream *s = stream_of(t->h);
 	struct give *g = s->dealt_cnt < s->span_cnt ? s->spans[s->span_cnt - 1].g : s->half;
-	int r = g ? give_check(t->fs, g) : 0;
+	int r = g ? give_check(t->read, t->fs, g) : 0;
 
 	if (s->is_unplaced)
 		t->h->frontier = s->text_start = MIN(t->off, t->h->frontier);
@@ -509,14 +510,15 @@ static int serve(struct take *t)
 
 	if (h->has_lost_member)
 		return -EHOSTUNREACH;
-	r = be_member_begin(t->fs->host, h->member, handle_tgid(h, t->req->caller.pid), &t->why);
+	r = be_member_begin(t->read, t->fs->host, h->member, handle_tgid(h, t->req->caller.pid),
+			    &t->why);
 	/* It may have joined anew: nothing that it held before is its own. */
 	if (r == -ESTALE) {
 		lose_all(t->fs, s);
 		h->is_state_new = true;
 	}
 	if (!r)
-		r = stream_note_ends(t->fs, h, &t->why);
+		r = stream_note_ends(t->read, t->fs, h, &t->why);
 	if (!r)
 		r = begin_reopened(t);
 	if (r)
@@ -525,8 +527,8 @@ static int serve(struct take *t)
 	if (t->off > h->frontier || t->off < start)
 		return -ESPIPE;
 	if (s->sought)
-		span_seek(t->fs, h, t->off);
-	span_deal(t->fs, h, t->off);
+		span_seek(t->read, t->fs, h, t->off);
+	span_deal(t->read, t->fs, h, t->off);
 	if (t->off < h->frontier && is_of_dead_topic(t))
 		return -ESTALE;
 	if (is_text && t->off < s->text_start + s->text.len)
@@ -566,7 +568,8 @@ static void reply_end(struct take *t)
 static void member_read(struct file_read *rd)
 {
 	struct handle *h = rd->h;
-	struct take t = { .fs = rd->fs,
+	struct take t = { .read = rd->read,
+			  .fs = rd->fs,
 			  .req = rd->req,
 			  .h = h,
 			  .p = rd->p,
@@ -609,14 +612,14 @@ static void member_read(struct file_read *rd)
 }
 
 /* Where something is to be told, a read does that. Who waits for a log is told when it is open. */
-static bool has_more(struct fs *fs, struct handle *h, struct give *g)
+static bool has_more(struct read_ctx *rc, struct fs *fs, struct handle *h, struct give *g)
 {
 	struct be_why why;
 	int r;
 
 	if (g->leaving || topic_is_gone(g->part->topic))
 		return false;
-	r = position(fs, h, g, &why);
+	r = position(rc, fs, h, g, &why);
 	if (r)
 		return r != -EAGAIN && r != -EINPROGRESS;
 	return g->seek_to >= 0 ? has_from(g, g->seek_to) : has_next(fs, g);
@@ -630,7 +633,7 @@ bool member_is_half(const struct handle *h)
 	       (h->view.format != VIEW_LINES && h->frontier < s->text_start + s->text.len);
 }
 
-bool member_has_more(struct fs *fs, struct handle *h)
+bool member_has_more(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct stream *s = stream_of(h);
 
@@ -638,7 +641,7 @@ bool member_has_more(struct fs *fs, struct handle *h)
 	    member_reconcile(fs, h) || s->due)
 		return true;
 	for (unsigned i = 0; i < s->held_cnt; i++) {
-		if (has_more(fs, h, s->held[i]))
+		if (has_more(rc, fs, h, s->held[i]))
 			return true;
 	}
 	return be_member_idle(fs->host, h->member, &s->due_why) != -ENOMSG;

@@ -86,6 +86,7 @@ struct stream {
 
 /* One READ on its way. */
 struct take {
+	struct read_ctx *read;
 	struct fs *fs;
 	struct fs_req *req;
 	struct handle *h;
@@ -110,7 +111,7 @@ const char *member_topic(const struct handle *h, char ret[NODE_NAME_MAX + 1]);
 /* Tells the broker what it was not told yet of what has been dealt with. */
 void member_flush(struct fs *fs);
 /* Whether a read of a stream would return records or an error. */
-bool member_has_more(struct fs *fs, struct handle *h);
+bool member_has_more(struct read_ctx *rc, struct fs *fs, struct handle *h);
 /* A read of a member's file was answered; was interrupted while it waited. */
 void member_read_ends(struct fs *fs, struct handle *h);
 void member_interrupted(struct fs *fs, struct handle *h);
@@ -127,9 +128,9 @@ uint32_t span_find(const struct stream *s, uint64_t off);
 /* Forgets what lies more than a window behind the frontier. */
 void span_cut(struct fs *fs, struct handle *h);
 /* Tells the broker what a read at off says. */
-void span_deal(struct fs *fs, struct handle *h, uint64_t off);
+void span_deal(struct read_ctx *rc, struct fs *fs, struct handle *h, uint64_t off);
 /* What lies behind off is void: its partitions go back. */
-void span_seek(struct fs *fs, struct handle *h, uint64_t off);
+void span_seek(struct read_ctx *rc, struct fs *fs, struct handle *h, uint64_t off);
 void give_lost(struct give *g);
 /* Frees it where nobody names it any more. */
 void give_unref(struct fs *fs, struct stream *s, struct give *g);
@@ -157,11 +158,11 @@ MUST_CHECK int member_reclaim(struct fs *fs, struct handle *h, const struct memb
 /* Checks that the log still has the records before a position from another coordinator. Otherwise
  * the partition restarts at the committed offset. Returns -EAGAIN, or -EINPROGRESS until the log
  * catches up. */
-int give_check(struct fs *fs, struct give *g);
+int give_check(struct read_ctx *rc, struct fs *fs, struct give *g);
 /* As file_ops.hand_over_saved. */
 void member_hand_over_saved(const struct buf *kept, struct handover *state);
 /* Has the logs open of what it may ask for again. -EAGAIN. */
-MUST_CHECK int member_open_again(struct handle *h, struct be_why *why);
+MUST_CHECK int member_open_again(struct read_ctx *rc, struct handle *h, struct be_why *why);
 
 /* member.c */
 /* Compares what it holds with what the broker says. 0 or -ENOMEM. */

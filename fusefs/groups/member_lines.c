@@ -33,13 +33,13 @@ static int fault(struct take *t, const struct give *g, int r)
 
 /* Bytes of the plain file from pos up to end, at most size: until a gap, or there are too many
  * stretches. As part_bytes() where there are none. */
-static int gather(struct answer *a, struct be_partition *part, uint64_t pos, uint64_t end,
-		  size_t size, uint64_t *ret_next)
+static int gather(struct read_ctx *rc, struct answer *a, struct be_partition *part, uint64_t pos,
+		  uint64_t end, size_t size, uint64_t *ret_next)
 {
 	int r = 0;
 
 	while (!r && a->len < size && pos + a->len < end)
-		r = answer_add(a, part, pos + a->len,
+		r = answer_add(rc, a, part, pos + a->len,
 			       (size_t)MIN(size - a->len, end - (pos + a->len)), ret_next);
 	return a->len ? 0 : r;
 }
@@ -49,9 +49,10 @@ static int prepare(struct take *t, struct answer *a, struct be_partition *part, 
 		   bool *ret_copied)
 {
 	*ret_copied = answer_is_short(t->fs, a);
-	if (!(t->p && t->p->tries >= DISK_MISSES_MAX) && !answer_is_warm(t->fs, a, part, end))
+	if (!(t->p && t->p->tries >= DISK_MISSES_MAX) &&
+	    !answer_is_warm(t->read, t->fs, a, part, end))
 		return -EAGAIN;
-	return *ret_copied ? answer_copy(t->fs, a) : 0;
+	return *ret_copied ? answer_copy(t->read, t->fs, a) : 0;
 }
 
 static void reply(struct take *t, const struct answer *a, bool copied)
@@ -80,7 +81,7 @@ static void put_spans(struct take *t, const struct piece *pc, int64_t from, int6
 				   .seg = e->seg };
 
 		/* Between two of them a record ends, or it is all one record. */
-		if (i + 1 < pc->a.cnt && part_offset_at(pc->part, plain + e->len, &sp.to))
+		if (i + 1 < pc->a.cnt && part_offset_at(t->read, pc->part, plain + e->len, &sp.to))
 			sp.to = from;
 		span_put(stream_of(t->h), &sp);
 		from = sp.to;
@@ -98,18 +99,18 @@ static int find_limit(struct take *t, struct piece *pc)
 	if (!n && !t->h->ends)
 		return 0;
 	pc->limit_off = n && n < end - pc->off ? pc->off + n : end;
-	return part_pos_of(pc->part, pc->limit_off, &pc->limit_pos);
+	return part_pos_of(t->read, pc->part, pc->limit_off, &pc->limit_pos);
 }
 
 /* Where the partition's next record stands. 1: it has none. */
 static int find_next(struct take *t, struct piece *pc)
 {
 	struct give *g = pc->g;
-	int r = g->has_pos ? 0 : part_pos_of(pc->part, g->next, &g->pos);
+	int r = g->has_pos ? 0 : part_pos_of(t->read, pc->part, g->next, &g->pos);
 
 	/* A delivery or a limit is counted from a record that is there. */
 	if (!r && (member_limit(g) || t->h->ends))
-		r = part_offset_at(pc->part, g->pos, &g->next);
+		r = part_offset_at(t->read, pc->part, g->pos, &g->next);
 	if (r)
 		return r;
 	g->has_pos = true;
@@ -120,11 +121,11 @@ static int find_next(struct take *t, struct piece *pc)
 }
 
 /* The end of a record that is longer than the answer. */
-static int find_half_end(struct piece *pc)
+static int find_half_end(struct read_ctx *rc, struct piece *pc)
 {
 	const struct batch *b;
 	int64_t i;
-	int r = part_batch(pc->part, pc->off, &b);
+	int r = part_batch(rc, pc->part, pc->off, &b);
 
 	if (r)
 		return r;
@@ -141,7 +142,7 @@ static int cut_lines(struct take *t, struct piece *pc, const struct batch_cut *c
 {
 	const uint8_t *bytes = t->fs->scratch, *nl;
 	size_t skip = (size_t)(c->pos - pc->pos), len = skip;
-	int r = answer_copy(t->fs, &pc->a);
+	int r = answer_copy(t->read, t->fs, &pc->a);
 
 	if (r)
 		return r;
@@ -150,7 +151,7 @@ static int cut_lines(struct take *t, struct piece *pc, const struct batch_cut *c
 	if (nl)
 		len = (size_t)(nl - bytes) + 1;
 	if (!len)
-		return find_half_end(pc);
+		return find_half_end(t->read, pc);
 	pc->to = c->off + (int64_t)hash_newline_cnt(bytes + skip, len - skip);
 	answer_cut(&pc->a, len);
 	return 0;
@@ -167,13 +168,13 @@ static int cut(struct take *t, struct piece *pc)
 		pc->to = pc->limit_off;
 		return 0;
 	}
-	r = part_cut(pc->part, pc->pos, pc->off, end, &c);
+	r = part_cut(t->read, pc->part, pc->pos, pc->off, end, &c);
 	if (r)
 		return r;
 	if (c.is_lines)
 		return cut_lines(t, pc, &c);
 	if (c.pos == pc->pos)
-		return find_half_end(pc);
+		return find_half_end(t->read, pc);
 	pc->to = c.off;
 	answer_cut(&pc->a, (size_t)(c.pos - pc->pos));
 	return 0;
@@ -192,7 +193,7 @@ static int pass_gap(struct take *t, struct piece *pc, int r, uint64_t next)
 	}
 	if (r != -ENXIO)
 		return fault(t, g, r);
-	r = part_offset_at(pc->part, next, &g->next);
+	r = part_offset_at(t->read, pc->part, next, &g->next);
 	if (r)
 		return fault(t, g, r);
 	g->pos = next;
@@ -210,7 +211,7 @@ int lines_give(struct take *t, struct give *g)
 		g->next = part_view(pc.part)->end;
 	if (r)
 		return fault(t, g, r);
-	r = gather(&pc.a, pc.part, pc.pos, pc.limit_pos, t->size, &next);
+	r = gather(t->read, &pc.a, pc.part, pc.pos, pc.limit_pos, t->size, &next);
 	if (r)
 		return pass_gap(t, &pc, r, next);
 	r = cut(t, &pc);
@@ -259,7 +260,7 @@ int lines_half(struct take *t)
 	struct give *g = s->half;
 	struct piece pc = { .g = g, .part = g->part, .pos = s->half_pos };
 	uint64_t next, end;
-	int r = gather(&pc.a, pc.part, pc.pos, s->half_end, t->size, &next);
+	int r = gather(t->read, &pc.a, pc.part, pc.pos, s->half_end, t->size, &next);
 
 	end = pc.pos + pc.a.len;
 	if (!r)
@@ -299,7 +300,7 @@ int lines_old(struct take *t)
 		end = sp->plain + (sp->end - sp->start);
 		r = 0;
 		while (!r && a.len < t->size && skip + (a.len - before) < sp->end - sp->start)
-			r = answer_add(&a, part, sp->plain + skip + (a.len - before),
+			r = answer_add(t->read, &a, part, sp->plain + skip + (a.len - before),
 				       (size_t)MIN(t->size - a.len,
 						   sp->end - sp->start - skip - (a.len - before)),
 				       &next);

@@ -156,19 +156,19 @@ static void tell(struct fs *fs, struct give *g, int64_t to)
 
 /* The first record of a span of lines that does not end at or before stream position off; in doubt
  * an earlier one. */
-static int64_t record_at(const struct span *sp, uint64_t off)
+static int64_t record_at(struct read_ctx *rc, const struct span *sp, uint64_t off)
 {
 	struct be_partition *part = sp->g->part;
 	int64_t o;
 
 	/* What retention has removed meanwhile counts as not dealt with. */
 	if (!sp->is_lines || !part->is_open ||
-	    part_offset_at(part, sp->plain + (off - sp->start), &o))
+	    part_offset_at(rc, part, sp->plain + (off - sp->start), &o))
 		return sp->from;
 	return MAX(o, sp->from);
 }
 
-void span_deal(struct fs *fs, struct handle *h, uint64_t off)
+void span_deal(struct read_ctx *rc, struct fs *fs, struct handle *h, uint64_t off)
 {
 	struct stream *s = stream_of(h);
 	struct give *g = NULL;
@@ -183,7 +183,7 @@ void span_deal(struct fs *fs, struct handle *h, uint64_t off)
 			if (sp->g != g)
 				tell(fs, g, to);
 			g = sp->g;
-			to = sp->end <= off ? sp->to : record_at(sp, off);
+			to = sp->end <= off ? sp->to : record_at(rc, sp, off);
 		}
 		if (sp->end > off)
 			break;
@@ -200,7 +200,7 @@ static void give_back(struct give *g, int64_t from)
 	g->has_pos = false;
 }
 
-void span_seek(struct fs *fs, struct handle *h, uint64_t off)
+void span_seek(struct read_ctx *rc, struct fs *fs, struct handle *h, uint64_t off)
 {
 	struct stream *s = stream_of(h);
 	bool back = off < h->frontier;
@@ -217,7 +217,7 @@ void span_seek(struct fs *fs, struct handle *h, uint64_t off)
 			span_drop_last(fs, s);
 			continue;
 		}
-		from = record_at(sp, off);
+		from = record_at(rc, sp, off);
 		give_back(sp->g, from);
 		sp->end = off;
 		sp->to = from;

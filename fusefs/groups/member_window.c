@@ -80,7 +80,7 @@ static int render_all(struct take *t, struct give *g, struct rendered *rd)
 		const struct batch *b;
 		int64_t i;
 
-		r = part_batch(part, next, &b);
+		r = part_batch(t->read, part, next, &b);
 		if (r)
 			break;
 		i = MAX(next - b->head.base_offset, 0);

@@ -139,8 +139,8 @@ static struct be_topic *find_topic(struct fs *fs, const struct handle *h)
 	return host_topic_find(fs->host, member_topic(h, name));
 }
 
-static int peek_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		     struct be_why *why)
+static int peek_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		     struct be_caller *c, struct be_why *why)
 {
 	const struct be_topic *t = find_topic(fs, h);
 	struct peek *k;
@@ -170,8 +170,8 @@ static void peek_close(struct fs *fs, struct handle *h)
 
 /* Appends the records from *next up to `to`, until the text fills a block. Returns -EINPROGRESS if
  * other requests need a turn first. *next is also valid after an error. */
-static int render(struct handle *h, struct be_partition *part, int64_t *next, int64_t to,
-		  struct be_why *why)
+static int render(struct read_ctx *rc, struct handle *h, struct be_partition *part, int64_t *next,
+		  int64_t to, struct be_why *why)
 {
 	struct buf *text = &((struct peek *)h->priv)->text;
 	uint64_t work_max = part_work(part) + render_work(h) + READ_WORK_MAX;
@@ -181,7 +181,7 @@ static int render(struct handle *h, struct be_partition *part, int64_t *next, in
 		int r = 0;
 
 		if (!b || *next >= b->head.base_offset + b->head.cnt)
-			r = part_batch(part, *next, &b);
+			r = part_batch(rc, part, *next, &b);
 		if (r && r != -ENODATA)
 			return fail(why, r, fs_log_fault(part, r));
 		*next = r ? to : MIN(MAX(*next, b->head.base_offset), to);
@@ -200,19 +200,20 @@ static uint64_t text_hash(const struct peek *k)
 }
 
 /* Renders the last block again. */
-static int load_block(struct handle *h, const struct be_topic *t, struct be_why *why)
+static int load_block(struct read_ctx *rc, struct handle *h, const struct be_topic *t,
+		      struct be_why *why)
 {
 	struct peek *k = h->priv;
 	struct be_partition *part =
 		k->block.partition < t->part_cnt ? t->parts[k->block.partition] : NULL;
-	int r = part ? part_open(part, why) : -ESTALE;
+	int r = part ? part_open(rc, part, why) : -ESTALE;
 
 	/* A replica may still be catching up after a failover. */
 	if (!r && k->block.to > part_view(part)->end && !part_is_settled(part))
 		return fail(why, -EHOSTUNREACH,
 			    "no up-to-date replica of the partition is available");
 	if (!r)
-		r = render(h, part, &k->rendered, k->block.to, why);
+		r = render(rc, h, part, &k->rendered, k->block.to, why);
 	if (r && r != -ESTALE)
 		return r;
 	k->is_loaded = !r && k->text.len == k->len && text_hash(k) == k->hash;
@@ -222,15 +223,15 @@ static int load_block(struct handle *h, const struct be_topic *t, struct be_why 
 }
 
 /* Makes a block of the first records of the run, unless it has only gaps. */
-static int make_block(struct handle *h, struct be_partition *part, struct extent run,
-		      struct be_why *why)
+static int make_block(struct read_ctx *rc, struct handle *h, struct be_partition *part,
+		      struct extent run, struct be_why *why)
 {
 	struct peek *k = h->priv;
 	int64_t next = run.from;
 	int r;
 
 	unload(k);
-	r = render(h, part, &next, run.to, why);
+	r = render(rc, h, part, &next, run.to, why);
 	if (buf_err(&k->text)) {
 		unload(k);
 		return -ENOMEM;
@@ -247,7 +248,8 @@ static int make_block(struct handle *h, struct be_partition *part, struct extent
 }
 
 /* Moves on to the next block. At the end of the file, it returns 0 and keeps the last one. */
-static int next_block(struct fs *fs, struct handle *h, const struct be_topic *t, struct be_why *why)
+static int next_block(struct read_ctx *rc, struct fs *fs, struct handle *h,
+		      const struct be_topic *t, struct be_why *why)
 {
 	struct peek *k = h->priv;
 	uint64_t end = k->pos + k->len, work = 0;
@@ -261,14 +263,14 @@ static int next_block(struct fs *fs, struct handle *h, const struct be_topic *t,
 		work += VISIT_WORK;
 		if (work > READ_WORK_MAX)
 			return -EINPROGRESS;
-		r = be_queue_find_backlog(fs->host, h->group, part, &run.from, &run.to, why);
+		r = be_queue_find_backlog(rc, fs->host, h->group, part, &run.from, &run.to, why);
 		if (r)
 			return r;
 		if (k->rest.to == INT64_MAX)
 			k->rest.to = part_view(part)->end;
 		run.to = MIN(run.to, k->rest.to);
 		if (run.from < run.to)
-			r = make_block(h, part, run, why);
+			r = make_block(rc, h, part, run, why);
 		else
 			k->rest = (struct extent){ run.partition + 1, 0, INT64_MAX };
 	}
@@ -277,7 +279,8 @@ static int next_block(struct fs *fs, struct handle *h, const struct be_topic *t,
 }
 
 /* Loads the block that has this position. */
-static int prepare_read(struct fs *fs, struct handle *h, uint64_t off, struct be_why *why)
+static int prepare_read(struct read_ctx *rc, struct fs *fs, struct handle *h, uint64_t off,
+			struct be_why *why)
 {
 	const struct be_topic *t = find_topic(fs, h);
 	struct peek *k = h->priv;
@@ -291,8 +294,8 @@ static int prepare_read(struct fs *fs, struct handle *h, uint64_t off, struct be
 	if (off < k->pos || off - k->pos > k->len)
 		return fail(why, -ESPIPE, "a file with peek can seek only within its last read");
 	if (off - k->pos == k->len)
-		return next_block(fs, h, t, why);
-	return k->is_loaded ? 0 : load_block(h, t, why);
+		return next_block(rc, fs, h, t, why);
+	return k->is_loaded ? 0 : load_block(rc, h, t, why);
 }
 
 static void peek_read(struct file_read *rd)
@@ -300,7 +303,7 @@ static void peek_read(struct file_read *rd)
 	struct handle *h = rd->h;
 	const struct peek *k = h->priv;
 	struct be_why why = { 0 };
-	int r = prepare_read(rd->fs, h, rd->off, &why);
+	int r = prepare_read(rd->read, rd->fs, h, rd->off, &why);
 
 	if (r == -EBUSY) {
 		consume_park(rd);

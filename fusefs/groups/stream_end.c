@@ -50,20 +50,20 @@ static int check_online(const struct be_partition *p, struct be_why *why)
 }
 
 /* Leaves *off unknown if the partition is offline or still catching up. */
-static int note_end(struct be_partition *p, int64_t *off, struct be_why *why)
+static int note_end(struct read_ctx *rc, struct be_partition *p, int64_t *off, struct be_why *why)
 {
 	int r = 0;
 
 	if (*off != END_UNKNOWN || part_state(p) != PART_ONLINE)
 		return 0;
 	if (p->far || !part_has_ends(p))
-		r = part_open(p, why);
+		r = part_open(rc, p, why);
 	if (!r && part_is_current(p))
 		*off = part_view(p)->end;
 	return r;
 }
 
-int stream_note_ends(struct fs *fs, struct handle *h, struct be_why *why)
+int stream_note_ends(struct read_ctx *rc, struct fs *fs, struct handle *h, struct be_why *why)
 {
 	struct be_why ignored;
 	struct be_topic *t;
@@ -81,7 +81,7 @@ int stream_note_ends(struct fs *fs, struct handle *h, struct be_why *why)
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		h->ends->offs[i] = END_UNKNOWN;
 		/* A read reports any other error. */
-		if (note_end(t->parts[i], &h->ends->offs[i], &ignored) == -EAGAIN)
+		if (note_end(rc, t->parts[i], &h->ends->offs[i], &ignored) == -EAGAIN)
 			r = -EAGAIN;
 	}
 	return r;
@@ -107,10 +107,10 @@ int64_t give_end(const struct give *g)
 	return !end ? 0 : *end == END_UNKNOWN ? INT64_MAX : *end;
 }
 
-static int check_give(struct give *g, struct be_why *why)
+static int check_give(struct read_ctx *rc, struct give *g, struct be_why *why)
 {
 	int64_t *end = find_end(g);
-	int r = end ? note_end(g->part, end, why) : 0;
+	int r = end ? note_end(rc, g->part, end, why) : 0;
 
 	if (r || (g->positioned && g->next >= give_end(g)))
 		return r;
@@ -129,7 +129,7 @@ static int check_member(struct take *t)
 	bool waits = !be_member_is_settled(t->h->member);
 
 	for (unsigned i = 0; !r && i < s->held_cnt; i++) {
-		r = s->held[i]->leaving ? 0 : check_give(s->held[i], &t->why);
+		r = s->held[i]->leaving ? 0 : check_give(t->read, s->held[i], &t->why);
 		waits |= r == -ENOMSG;
 		r = r == -ENOMSG ? 0 : r;
 	}
@@ -143,9 +143,10 @@ int stream_member_ends(struct take *t, unsigned flags)
 	return r == -ENOMSG && flags & READ_HAS_WAITED ? 0 : r;
 }
 
-int stream_limit_worker(struct fs *fs, struct handle *h, struct be_worker *w, struct be_why *why)
+int stream_limit_worker(struct read_ctx *rc, struct fs *fs, struct handle *h, struct be_worker *w,
+			struct be_why *why)
 {
-	const int r = stream_note_ends(fs, h, why);
+	const int r = stream_note_ends(rc, fs, h, why);
 	struct stream_ends *ends = h->ends;
 	const struct be_topic *t = ends ? host_topic_by_serial(fs->host, ends->topic) : NULL;
 
@@ -188,7 +189,7 @@ void stream_check_rest(struct fs *fs, struct handle *h)
 	if (!h->is_resting || h->has_lost_member || handle_is_gone(h))
 		return;
 	h->is_resting = false;
-	if (member_has_more(fs, h))
+	if (member_has_more(READ_NOW, fs, h))
 		member_read_ends(fs, h);
 	else
 		stream_rest(fs, h);

@@ -12,7 +12,8 @@ unsigned stream_read_flags(const struct handle *h, unsigned flags);
 
 /* For until=end: notes the ends of the topic's partitions, before the file joins. Returns 0,
  * -EAGAIN, -ENOMEM, or -ENOENT with why. */
-MUST_CHECK int stream_note_ends(struct fs *fs, struct handle *h, struct be_why *why);
+MUST_CHECK int stream_note_ends(struct read_ctx *rc, struct fs *fs, struct handle *h,
+				struct be_why *why);
 /* The offset from which the stream delivers no record of this partition, or INT64_MAX. */
 int64_t give_end(const struct give *g);
 
@@ -29,7 +30,7 @@ void stream_check_rest(struct fs *fs, struct handle *h);
 
 /* Passes the ends and records= of a queue's stream to its worker. Fails like stream_note_ends(). */
 struct be_worker;
-MUST_CHECK int stream_limit_worker(struct fs *fs, struct handle *h, struct be_worker *w,
-				   struct be_why *why);
+MUST_CHECK int stream_limit_worker(struct read_ctx *rc, struct fs *fs, struct handle *h,
+				   struct be_worker *w, struct be_why *why);
 
 #endif

@@ -115,8 +115,8 @@ static int join(struct fs *fs, struct handle *h, struct be_caller c, const char 
 }
 
 /* A file with take= makes the request that a user of `receive` would write. */
-static int request_take(struct fs *fs, struct handle *h, const struct be_caller *c,
-			struct be_why *why)
+static int request_take(struct read_ctx *rc, struct fs *fs, struct handle *h,
+			const struct be_caller *c, struct be_why *why)
 {
 	char topic[NODE_NAME_MAX + 1], text[2 * NODE_NAME_MAX];
 	struct worker_file *f = h->priv;
@@ -127,25 +127,25 @@ static int request_take(struct fs *fs, struct handle *h, const struct be_caller 
 	if (h->options.lease_ms)
 		len += snprintf(text + len, sizeof(text) - (size_t)len, " lease.ms=%lld",
 				(long long)h->options.lease_ms);
-	return be_queue_request(fs->host, h->group, text, (size_t)len, c, h, &f->worker, &ignored,
-				why);
+	return be_queue_request(rc, fs->host, h->group, text, (size_t)len, c, h, &f->worker,
+				&ignored, why);
 }
 
-static int worker_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		       struct be_why *why)
+static int worker_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		       struct be_caller *c, struct be_why *why)
 {
 	struct member_opening o;
 	int r;
 
 	c->tgid = handle_tgid(h, c->pid);
 	/* The ends are not needed, but noting them brings the partitions up to date. */
-	r = file_new(fs, h, c) ?: stream_note_ends(fs, h, why);
+	r = file_new(fs, h, c) ?: stream_note_ends(rc, fs, h, why);
 	if (r || is_receive(h))
 		return r;
 	if (h->options.take)
-		return request_take(fs, h, c, why);
+		return request_take(rc, fs, h, c, why);
 	if (member_get_opening(fs, &o) && o.roaming.key)
-		r = worker_roaming_open(fs, h, c, why);
+		r = worker_roaming_open(rc, fs, h, c, why);
 	else
 		r = join(fs, h, *c, "", why);
 	if (!r && *why->text)
@@ -169,8 +169,8 @@ static void worker_close(struct fs *fs, struct handle *h)
 
 /* ---- Writing ---- */
 
-static int set_request(struct fs *fs, struct handle *h, const struct be_caller *c, const char *text,
-		       size_t len, struct be_why *why)
+static int set_request(struct read_ctx *rc, struct fs *fs, struct handle *h,
+		       const struct be_caller *c, const char *text, size_t len, struct be_why *why)
 {
 	struct worker_file *f = h->priv;
 	struct be_receive options;
@@ -182,7 +182,7 @@ static int set_request(struct fs *fs, struct handle *h, const struct be_caller *
 		r = render_open(fs, h, c);
 	h->view.format = f->format;
 	if (!r)
-		r = be_queue_request(fs->host, h->group, text, len, c, h, &f->worker, &options,
+		r = be_queue_request(rc, fs->host, h->group, text, len, c, h, &f->worker, &options,
 				     why);
 	if (r)
 		return r;
@@ -211,7 +211,7 @@ static void worker_write(struct fs *fs, struct fs_req *req, struct handle *h,
 	if (h->has_lost_member) {
 		r = -EHOSTUNREACH;
 	} else if (is_receive(h)) {
-		r = set_request(fs, h, &c, wr->data, wr->len, &why);
+		r = set_request(fs_reading(req, true), fs, h, &c, wr->data, wr->len, &why);
 	} else if (is_stream(h) && h->is_guests_member && !h->roaming.key && !f->text.len) {
 		r = reclaim(fs, h, wr->data, wr->len);
 		f->is_reclaimed = true;
@@ -260,7 +260,8 @@ static int place(struct fs *fs, struct fs_req *req, struct handle *h, uint64_t p
 }
 
 /* Makes the text at `pos` deliverable. Returns -EBUSY while the leases are being confirmed. */
-static int fill(struct fs *fs, struct handle *h, size_t size, uint64_t pos, struct be_why *why)
+static int fill(struct read_ctx *rc, struct fs *fs, struct handle *h, size_t size, uint64_t pos,
+		struct be_why *why)
 {
 	struct worker_file *f = h->priv;
 	int r;
@@ -269,7 +270,7 @@ static int fill(struct fs *fs, struct handle *h, size_t size, uint64_t pos, stru
 		return 0;
 	if (!f->is_unconfirmed) {
 		trim(h);
-		r = is_stream(h) ? stream_limit_worker(fs, h, f->worker, why) : 0;
+		r = is_stream(h) ? stream_limit_worker(rc, fs, h, f->worker, why) : 0;
 		r = r ?: worker_render(fs, h, h->options.take ? STREAM_ANSWER_MAX : size, why);
 		if (r)
 			return r;
@@ -360,7 +361,8 @@ static int begin_read(struct fs *fs, struct fs_req *req, struct handle *h, uint6
 	if (f->is_taken || (h->options.take && pos))
 		return pos < worker_text_end(f) && f->is_taken ? 0 : -ENOMSG;
 	if (!f->worker)
-		return h->options.take ? request_take(fs, h, &f->opener, why) : -EINVAL;
+		return h->options.take ? request_take(fs_reading(req, true), fs, h, &f->opener, why)
+				       : -EINVAL;
 	if (!f->is_cut)
 		return is_stream(h) ? place(fs, req, h, pos) : 0;
 	f->is_cut = false;
@@ -416,7 +418,8 @@ static void worker_read(struct file_read *rd)
 	size_t len = MIN(rd->size, (size_t)STREAM_ANSWER_MAX);
 	/* The first record is leased whatever its size. */
 	size_t lease_len = rd->flags & READ_ONE_RECORD && h->view.format != VIEW_MSG ? 1 : len;
-	int r = begin_read(rd->fs, rd->req, h, pos, &why) ?: fill(rd->fs, h, lease_len, pos, &why);
+	int r = begin_read(rd->fs, rd->req, h, pos, &why)
+			?: fill(rd->read, rd->fs, h, lease_len, pos, &why);
 
 	rd->flags = stream_read_flags(h, rd->flags);
 	if (r == -ENOMSG && stream_can_end(&h->options)) {
@@ -433,7 +436,7 @@ static void worker_read(struct file_read *rd)
 	stop_waiting(rd->fs, h);
 }
 
-static bool worker_is_readable(struct fs *fs, struct handle *h)
+static bool worker_is_readable(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct worker_file *f = h->priv;
 
@@ -496,7 +499,8 @@ static int worker_resume(struct fs *fs, struct handle *h, const struct saved_fil
 	if (!k->state_len)
 		return 0;
 	((struct worker_file *)h->priv)->is_cut = k->is_torn;
-	return set_request(fs, h, &saved->opener, (const char *)(k + 1), k->state_len, &why);
+	return set_request(READ_NOW, fs, h, &saved->opener, (const char *)(k + 1), k->state_len,
+			   &why);
 }
 
 static void hand_over(struct fs *fs, const struct handle *h, struct handover *state)

@@ -48,8 +48,8 @@ void worker_update_state(struct fs *fs, struct handle *h);
 
 /* worker_roaming.c */
 /* Opens a roaming stream, which continues from the state in the current OPEN if it has one. */
-MUST_CHECK int worker_roaming_open(struct fs *fs, struct handle *h, struct be_caller *c,
-				   struct be_why *why);
+MUST_CHECK int worker_roaming_open(struct read_ctx *rc, struct fs *fs, struct handle *h,
+				   struct be_caller *c, struct be_why *why);
 void worker_roaming_put_state(const struct handle *h, struct buf *out);
 
 #endif

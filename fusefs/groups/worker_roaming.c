@@ -53,7 +53,7 @@ static void get_state(const struct member_opening *o, struct worker_state *ret)
 }
 
 /* Sets h->has_continued if the group still had the member. */
-static int join(struct fs *fs, struct handle *h, const struct worker_state *s,
+static int join(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct worker_state *s,
 		const struct be_caller *c, struct be_why *why)
 {
 	char topic[NODE_NAME_MAX + 1];
@@ -66,7 +66,7 @@ static int join(struct fs *fs, struct handle *h, const struct worker_state *s,
 			      why);
 	h->has_continued = !r && !be_member_refuses(h->member);
 	/* This joins again, or fails if a later open has the member. */
-	return r || h->has_continued ? r : be_member_begin(fs->host, h->member, c->tgid, why);
+	return r || h->has_continued ? r : be_member_begin(rc, fs->host, h->member, c->tgid, why);
 }
 
 static int set_position(struct handle *h, const struct worker_state *s, uint64_t pos)
@@ -86,7 +86,8 @@ static int set_position(struct handle *h, const struct worker_state *s, uint64_t
 	return buf_err(&f->text);
 }
 
-int worker_roaming_open(struct fs *fs, struct handle *h, struct be_caller *c, struct be_why *why)
+int worker_roaming_open(struct read_ctx *rc, struct fs *fs, struct handle *h, struct be_caller *c,
+			struct be_why *why)
 {
 	struct worker_file *f = h->priv;
 	struct member_opening o;
@@ -96,7 +97,7 @@ int worker_roaming_open(struct fs *fs, struct handle *h, struct be_caller *c, st
 	member_begin_open(fs, h, &o);
 	member_set_caller(fs, h, c);
 	get_state(&o, &s);
-	r = join(fs, h, &s, c, why) ?: be_queue_open(h->member, c, h, &f->worker, why);
+	r = join(rc, fs, h, &s, c, why) ?: be_queue_open(h->member, c, h, &f->worker, why);
 	if (r)
 		return r;
 	be_queue_take_back(f->worker, s.claims.text, s.claims.len);

@@ -94,14 +94,15 @@ void key_feed_skip(const struct handle *h)
 		part_key_drained(&w->key.watch, f->next, f->next);
 }
 
-int key_feed_back(const struct handle *h, int64_t *n)
+int key_feed_back(struct read_ctx *rc, const struct handle *h, int64_t *n)
 {
 	struct feed *f = window_of(h)->feeds;
 	const int64_t want = MIN(*n, (int64_t)SLICE_LOOKUP_CNT);
 	int64_t offset, cnt = 0;
-	const int r = want && f->back > part_view(f->part)->start
-			      ? part_key_back(f->part, h->key->key, f->back, want, &offset, &cnt)
-			      : 0;
+	const int r =
+		want && f->back > part_view(f->part)->start
+			? part_key_back(rc, f->part, h->key->key, f->back, want, &offset, &cnt)
+			: 0;
 
 	if (r)
 		return r;
@@ -111,7 +112,7 @@ int key_feed_back(const struct handle *h, int64_t *n)
 	return *n ? -EINPROGRESS : 0;
 }
 
-int key_feed_peek(const struct handle *h)
+int key_feed_peek(struct read_ctx *rc, const struct handle *h)
 {
 	struct window *w = window_of(h);
 	struct feed *f = w->feeds;
@@ -122,7 +123,7 @@ int key_feed_peek(const struct handle *h)
 	for (unsigned i = 0; i < SLICE_LOOKUP_CNT; i++) {
 		const struct batch *b;
 		int64_t end = stop;
-		const int r = part_key_batch(f->part, h->key->key, f->next, &b, &end);
+		const int r = part_key_batch(rc, f->part, h->key->key, f->next, &b, &end);
 
 		w->work += KEY_LOOKUP_WORK;
 		if (r == -ENODATA)
@@ -145,26 +146,24 @@ int key_feed_peek(const struct handle *h)
 	return -EINPROGRESS;
 }
 
-int key_feed_poll(struct fs *fs, const struct handle *h)
+int key_feed_poll(struct read_ctx *rc, struct fs *fs, const struct handle *h)
 {
 	const struct window *w = window_of(h);
 	const struct part_view *v = part_view(h->part);
 	const struct feed *f = w->feeds;
 	struct be_why why;
-	bool could_block;
 	int r;
 
 	if (h->is_range || w->finding || f->stale || f->has_ts || !h->topic->has_key_index ||
 	    h->frontier < w->text_start + w->text.len)
 		return true;
-	r = h->part->is_open ? 0 : part_open(h->part, &why);
+	r = h->part->is_open ? 0 : part_open(rc, h->part, &why);
 	if (r)
 		return r == -EAGAIN ? r : true;
 	key_feed_skip(h);
 	if (f->next >= v->end || f->wait_ts_ms > v->max_ts_ms)
 		return false;
-	could_block = part_may_block(fs->parts, false);
-	r = f->wait_ts_ms < 0 ? key_feed_peek(h) : 0;
-	part_may_block(fs->parts, could_block);
+	rc->may_block = false;
+	r = f->wait_ts_ms < 0 ? key_feed_peek(rc, h) : 0;
 	return r == -EAGAIN ? r : r != -ENODATA;
 }

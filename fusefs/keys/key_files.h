@@ -65,7 +65,7 @@ MUST_CHECK int key_make_value(struct fs *fs, const struct where *dir, const char
 
 /* key_value.c. Finds a key's newest record, which is borrowed like the result of part_batch().
  * Returns -ENOENT if there is none or it is a tombstone, -EAGAIN, or another error with why. */
-MUST_CHECK int key_value_find(struct be_partition *p, const struct key_dir *d,
+MUST_CHECK int key_value_find(struct read_ctx *rc, struct be_partition *p, const struct key_dir *d,
 			      const struct record **ret, struct be_why *why);
 extern const struct file_ops key_value_ops;
 

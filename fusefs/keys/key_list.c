@@ -105,11 +105,11 @@ static int add_key(struct handle *h, struct record_key key)
 }
 
 /* Replaces the page. Fails only if the new one is empty. */
-static int next_page(struct handle *h, struct be_why *why)
+static int next_page(struct read_ctx *rc, struct handle *h, struct be_why *why)
 {
 	struct key_list *l = list_of(h);
 	const struct where w = { .kind = h->kind, .topic = h->topic, .key = h->key };
-	int r = l->is_checked ? 0 : key_merge_open(&l->merge, why);
+	int r = l->is_checked ? 0 : key_merge_open(rc, &l->merge, why);
 
 	if (r)
 		return r;
@@ -124,7 +124,7 @@ static int next_page(struct handle *h, struct be_why *why)
 	while (!r && l->page.len < PAGE_LEN) {
 		const struct key_head *head;
 
-		r = key_merge_peek(&l->merge, &head) ?: add_key(h, key_of_buf(&head->name));
+		r = key_merge_peek(rc, &l->merge, &head) ?: add_key(h, key_of_buf(&head->name));
 	}
 	l->s.is_done = r == -ENODATA;
 	if (l->page.len || l->s.is_done) {
@@ -138,7 +138,7 @@ static int next_page(struct handle *h, struct be_why *why)
 
 /* Makes the page contain pos, unless that is at or past the end. A program that seeks backward gets
  * the entries that have those numbers now. */
-static int find_page(struct handle *h, uint64_t pos, struct be_why *why)
+static int find_page(struct read_ctx *rc, struct handle *h, uint64_t pos, struct be_why *why)
 {
 	struct key_list *l = list_of(h);
 	int r = 0;
@@ -151,7 +151,7 @@ static int find_page(struct handle *h, uint64_t pos, struct be_why *why)
 	}
 	l->merge.work = 0;
 	while (!r && pos >= l->s.end && !l->s.is_done)
-		r = next_page(h, why);
+		r = next_page(rc, h, why);
 	return r;
 }
 
@@ -189,7 +189,6 @@ void key_list_read(struct fs_req *req)
 	struct fs *fs = req->fs;
 	struct handle *h = slots_find(&fs->files, req->in.fh ^ KEY_LIST_FH_BIT);
 	struct be_why why = { 0 };
-	bool could_block;
 	int r;
 
 	if (!h) {
@@ -200,9 +199,7 @@ void key_list_read(struct fs_req *req)
 	if (!r && !req->in.pos &&
 	    fs_makes_sure(req, &(struct where){ .kind = NODE_DATA, .topic = h->topic }))
 		return;
-	could_block = part_may_block(fs->parts, fs_must_block(req));
-	r = r ?: find_page(h, req->in.pos, &why);
-	part_may_block(fs->parts, could_block);
+	r = r ?: find_page(fs_reading(req, false), h, req->in.pos, &why);
 	file_memory_update(fs, h->fh);
 	if (!r)
 		reply_entries(req, list_of(h));

@@ -47,13 +47,13 @@ size_t key_merge_bytes(const struct key_merge *m)
 	       m->text_bytes + m->after.cap;
 }
 
-int key_merge_open(struct key_merge *m, struct be_why *why)
+int key_merge_open(struct read_ctx *rc, struct key_merge *m, struct be_why *why)
 {
 	struct be_topic *t = m->h->topic;
-	int r = part_open_all(t);
+	int r = part_open_all(rc, t);
 
 	for (uint32_t i = 0; !r && i < m->part_cnt; i++)
-		r = part_open(t->parts[i], why) ?: part_require_end(t->parts[i], why);
+		r = part_open(rc, t->parts[i], why) ?: part_require_end(rc, t->parts[i], why);
 	return r;
 }
 
@@ -161,7 +161,7 @@ static int set_head(struct key_merge *m, const struct be_partition *p, const str
 }
 
 /* Returns 0 also if the partition has no further key. */
-static int load_head(struct key_merge *m, struct be_partition *p)
+static int load_head(struct read_ctx *rc, struct key_merge *m, struct be_partition *p)
 {
 	const struct key_listing l = { .prefix = m->prefix,
 				       .after = key_of_buf(&m->after),
@@ -173,7 +173,7 @@ static int load_head(struct key_merge *m, struct be_partition *p)
 	int r;
 
 	drop_text(m, &m->heads[p->number]);
-	r = part_key_list(p, &l, &item);
+	r = part_key_list(rc, p, &l, &item);
 	m->work += LIST_WORK + part_work(p) - work;
 	if (!r)
 		r = set_head(m, p, &item);
@@ -183,7 +183,7 @@ static int load_head(struct key_merge *m, struct be_partition *p)
 }
 
 /* It continues after -EAGAIN, so that one part_fetch() loads what all partitions lack. */
-static int load_heads(struct key_merge *m)
+static int load_heads(struct read_ctx *rc, struct key_merge *m)
 {
 	bool must_fetch = false;
 
@@ -193,7 +193,7 @@ static int load_heads(struct key_merge *m)
 
 		if (m->work > READ_WORK_MAX)
 			return must_fetch ? -EAGAIN : -EINPROGRESS;
-		r = load_head(m, p);
+		r = load_head(rc, m, p);
 		must_fetch |= r == -EAGAIN;
 		if (!r) {
 			m->due[i] = m->due[--m->due_cnt];
@@ -205,10 +205,10 @@ static int load_heads(struct key_merge *m)
 	return must_fetch ? -EAGAIN : 0;
 }
 
-static int peek(struct key_merge *m, const struct key_head **ret)
+static int peek(struct read_ctx *rc, struct key_merge *m, const struct key_head **ret)
 {
 	for (;;) {
-		const int r = load_heads(m);
+		const int r = load_heads(rc, m);
 		const struct key_head *head;
 
 		if (r || !m->heap_cnt)
@@ -233,18 +233,17 @@ static int peek(struct key_merge *m, const struct key_head **ret)
 
 /* Other brokers send their keys in pages, which a request uses only if they are newer than itself.
  * The many requests of a listing count as one, or each would ask every partition again. */
-int key_merge_peek(struct key_merge *m, const struct key_head **ret)
+int key_merge_peek(struct read_ctx *rc, struct key_merge *m, const struct key_head **ret)
 {
-	struct parts *all = m->h->topic->all;
-	uint64_t was;
+	const uint64_t since = rc->since;
 	int r;
 
 	if (!m->since || m->since_bytes > SINCE_BYTES_MAX) {
-		m->since = parts_since(all);
+		m->since = since ?: parts_round(m->h->topic->all);
 		m->since_bytes = 0;
 	}
-	was = parts_begin(all, m->since);
-	r = peek(m, ret);
-	parts_begin(all, was);
+	rc->since = m->since;
+	r = peek(rc, m, ret);
+	rc->since = since;
 	return r;
 }

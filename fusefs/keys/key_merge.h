@@ -34,7 +34,7 @@ struct key_merge {
 	uint32_t *heap, *due; /* owned; the partitions that have a head, and those that need one */
 	uint32_t heap_cnt, due_cnt;
 	size_t name_bytes, text_bytes; /* of the heads */
-	uint64_t since;		       /* for parts_begin(), or 0 */
+	uint64_t since;		       /* replaces read_ctx.since, or is 0 */
 	size_t since_bytes;	       /* listed since that was set */
 	uint32_t wanted;	       /* the partition whose record is needed now, or UINT32_MAX */
 };
@@ -46,7 +46,7 @@ void key_merge_fini(struct key_merge *m);
 size_t key_merge_bytes(const struct key_merge *m);
 /* Opens the partitions, and checks that they show all acknowledged records. Returns 0, -EAGAIN, or
  * an error with why. */
-MUST_CHECK int key_merge_open(struct key_merge *m, struct be_why *why);
+MUST_CHECK int key_merge_open(struct read_ctx *rc, struct key_merge *m, struct be_why *why);
 
 /* Starts again at the first key, and forgets the heads. */
 void key_merge_rewind(struct key_merge *m);
@@ -58,7 +58,8 @@ MUST_CHECK int key_merge_skip_prefix(struct key_merge *m, struct record_key pref
 /* Gets the next key, which is borrowed until the next call, and stays the next one until it is
  * skipped. Returns -ENODATA at the end, -EINPROGRESS once `work` exceeds READ_WORK_MAX, -EAGAIN, or
  * another error of part_key_list(). */
-MUST_CHECK int key_merge_peek(struct key_merge *m, const struct key_head **ret);
+MUST_CHECK int key_merge_peek(struct read_ctx *rc, struct key_merge *m,
+			      const struct key_head **ret);
 
 static inline struct record_key key_of_buf(const struct buf *b)
 {

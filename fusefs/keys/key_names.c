@@ -34,14 +34,13 @@ static int find_value(struct fs_req *req, const struct where *w, const struct vi
 		      const char *name, uint64_t *ret_id, struct be_why *why)
 {
 	struct fs *fs = req->fs;
-	const bool could_block = part_may_block(fs->parts, fs_must_block(req));
 	const struct record *rec;
 	struct where made;
-	int r = key_value_find(key_dir_part(w->key, w->topic), w->key, &rec, why);
+	int r = key_value_find(fs_reading(req, false), key_dir_part(w->key, w->topic), w->key, &rec,
+			       why);
 	uint64_t size = 0, end;
 	int64_t time_ms;
 
-	part_may_block(fs->parts, could_block);
 	if (r)
 		return r;
 	if (!view_is_json(view->format))

@@ -199,7 +199,7 @@ static bool has_gap(struct prefix_reader *r, struct be_partition *p)
 }
 
 /* Another broker may have chosen the offsets, and this one must have reached them. */
-static int check_offsets(struct prefix_reader *r, const struct be_topic *t)
+static int check_offsets(struct read_ctx *rc, struct prefix_reader *r, const struct be_topic *t)
 {
 	for (uint32_t i = 0; !r->page_cnt && i < r->merge.part_cnt; i++) {
 		struct be_partition *p = r->merge.failed = t->parts[i];
@@ -207,7 +207,7 @@ static int check_offsets(struct prefix_reader *r, const struct be_topic *t)
 		if (has_gap(r, p))
 			return -ESTALE;
 		if (r->next[i] > part_view(p)->end)
-			return part_check_end(p) ?: -EHOSTUNREACH;
+			return part_check_end(rc, p) ?: -EHOSTUNREACH;
 	}
 	return 0;
 }
@@ -237,11 +237,11 @@ static int check_text(struct prefix_reader *r, size_t old_len, int err)
 	return err;
 }
 
-static int render_value(struct prefix_reader *r)
+static int render_value(struct read_ctx *rc, struct prefix_reader *r)
 {
 	const size_t old_len = r->text.len;
 	const struct key_head *head;
-	int err = key_merge_peek(&r->merge, &head);
+	int err = key_merge_peek(rc, &r->merge, &head);
 
 	r->is_listed = err == -ENODATA;
 	if (err)
@@ -259,7 +259,7 @@ static int render_value(struct prefix_reader *r)
 }
 
 /* Returns -ENODATA once the watch will report the partition's next change. */
-static int render_change(struct handle *h, struct be_partition *p)
+static int render_change(struct read_ctx *rc, struct handle *h, struct be_partition *p)
 {
 	struct prefix_reader *r = reader_of(h);
 	struct part_key_watch *watch = &r->watches[p->number].watch;
@@ -273,14 +273,15 @@ static int render_change(struct handle *h, struct be_partition *p)
 	/* The watch also fires when a partition returns. */
 	if (part_is_away(p))
 		return -ENODATA;
-	err = p->is_open ? 0 : part_open(p, &(struct be_why){ 0 });
+	err = p->is_open ? 0 : part_open(rc, p, &(struct be_why){ 0 });
 	if (err || has_gap(r, p))
 		return err ?: -ESTALE;
 	end = *next;
 	if (*next > part_view(p)->end)
 		return -ENODATA;
-	err = *next == part_view(p)->end ? -ENODATA
-					 : part_prefix_batch(p, h->key->prefix, *next, &b, &end);
+	err = *next == part_view(p)->end
+		      ? -ENODATA
+		      : part_prefix_batch(rc, p, h->key->prefix, *next, &b, &end);
 	if (err == -ENODATA)
 		part_key_drained(watch, *next, end);
 	if (!err) {
@@ -297,7 +298,7 @@ static int render_change(struct handle *h, struct be_partition *p)
 }
 
 /* Gives each partition a turn. Returns 0 if one of them may have more. */
-static int render_changes(struct handle *h, size_t want)
+static int render_changes(struct read_ctx *rc, struct handle *h, size_t want)
 {
 	struct prefix_reader *r = reader_of(h);
 	int result = -ENODATA;
@@ -308,7 +309,7 @@ static int render_changes(struct handle *h, size_t want)
 
 		r->turn = (r->turn + 1) % r->merge.part_cnt;
 		for (unsigned k = 0; !err && k < TURN_CNT && !has_unread(h, want); k++)
-			err = render_change(h, p);
+			err = render_change(rc, h, p);
 		if (err && err != -ENODATA && err != -EAGAIN && err != -EINPROGRESS) {
 			r->merge.failed = p;
 			return err;
@@ -334,20 +335,20 @@ static void drop_old_text(struct handle *h)
 
 /* Renders until about `want` bytes are unread. Returns why it has stopped earlier, which is
  * -ENODATA if nothing is left for now. */
-static int fill(struct handle *h, size_t want, bool with_changes)
+static int fill(struct read_ctx *rc, struct handle *h, size_t want, bool with_changes)
 {
 	struct prefix_reader *r = reader_of(h);
 	const uint64_t old_end = text_end(r);
-	int err = r->is_stale ? -ESTALE : r->is_listed ? 0 : check_offsets(r, h->topic);
+	int err = r->is_stale ? -ESTALE : r->is_listed ? 0 : check_offsets(rc, r, h->topic);
 
 	drop_old_text(h);
 	r->merge.work = 0;
 	while (!err && !has_unread(h, want) && !r->is_listed)
-		err = render_value(r);
+		err = render_value(rc, r);
 	if (r->is_listed && (!err || err == -ENODATA))
 		err = with_changes && !r->page_cnt ? 0 : -ENODATA;
 	while (!err && !has_unread(h, want))
-		err = render_changes(h, want);
+		err = render_changes(rc, h, want);
 	r->is_stale |= err == -ESTALE;
 	if (text_end(r) != old_end)
 		save(r->fs, h);
@@ -363,7 +364,7 @@ static const char *explain(const struct prefix_reader *r, int err)
 	return r->merge.failed ? fs_log_fault(r->merge.failed, err) : "the read failed";
 }
 
-static int render_for_read(struct handle *h, size_t size)
+static int render_for_read(struct read_ctx *rc, struct handle *h, size_t size)
 {
 	struct prefix_reader *r = reader_of(h);
 	const size_t want = MIN(MAX(size, (size_t)AHEAD_MIN), (size_t)AHEAD_MAX);
@@ -371,7 +372,7 @@ static int render_for_read(struct handle *h, size_t size)
 
 	r->pending_err = 0;
 	if (!err)
-		err = fill(h, want, h->view.has_at);
+		err = fill(rc, h, want, h->view.has_at);
 	if (has_unread(h, 1))
 		return 0;
 	if (err != -ENODATA || h->view.has_at)
@@ -396,7 +397,7 @@ static void try_read(struct file_read *rd)
 	}
 	if (rd->off == text_end(r)) {
 		h->frontier = rd->off;
-		err = render_for_read(h, rd->size);
+		err = render_for_read(rd->read, h, rd->size);
 	}
 	if (err == -ENODATA) {
 		consume_wait(rd);
@@ -421,22 +422,19 @@ static void begin_read(struct file_read *rd)
 	struct handle *h = rd->h;
 
 	if (rd->fs->remote && h->view.has_at && reader_of(h)->is_listed && !has_unread(h, 1) &&
-	    part_open_all(h->topic) == -EAGAIN)
+	    part_open_all(rd->read, h->topic) == -EAGAIN)
 		fs_redo(rd->req);
 	else
 		consume_read(rd);
 }
 
-static bool is_readable(struct fs *fs, struct handle *h)
+static bool is_readable(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
-	bool could_block;
 	int err;
 
 	if (!h->view.has_at || h->is_resumed || has_unread(h, 1) || !h->topic->has_key_index)
 		return true;
-	could_block = part_may_block(fs->parts, false);
-	err = fill(h, 1, true);
-	part_may_block(fs->parts, could_block);
+	err = fill(&(struct read_ctx){}, h, 1, true);
 	return err != -ENODATA || has_unread(h, 1);
 }
 
@@ -444,7 +442,6 @@ bool key_prefix_waits_for_size(struct fs_req *req, struct handle *h)
 {
 	struct prefix_reader *r = reader_of(h);
 	struct fs *fs = req->fs;
-	bool could_block;
 	int err;
 
 	if (!r->has_met_end || has_unread(h, AHEAD_MIN))
@@ -453,9 +450,8 @@ bool key_prefix_waits_for_size(struct fs_req *req, struct handle *h)
 	r->pending_err = -EOPNOTSUPP;
 	if (!h->topic->has_key_index)
 		return false;
-	could_block = part_may_block(fs->parts, fs_must_block(req));
-	err = part_open_all(h->topic) ?: fill(h, 2 * AHEAD_MIN, true);
-	part_may_block(fs->parts, could_block);
+	err = part_open_all(fs_reading(req, false), h->topic)
+		      ?: fill(fs_reading(req, false), h, 2 * AHEAD_MIN, true);
 	file_memory_update(fs, h->fh);
 	/* A follower outlasts an outage. */
 	r->pending_err = err == -ESTALE || err == -EIO || err == -EOPNOTSUPP ? err : 0;
@@ -517,7 +513,7 @@ static int reader_new(struct fs *fs, struct handle *h)
 }
 
 /* Finds out before the first read whether the changes are still there. */
-static int check_changes(struct handle *h)
+static int check_changes(struct read_ctx *rc, struct handle *h)
 {
 	struct prefix_reader *r = reader_of(h);
 	int result = 0;
@@ -529,7 +525,7 @@ static int check_changes(struct handle *h)
 		int err = has_gap(r, p) ? -ESTALE : 0;
 
 		if (!err && r->next[i] < part_view(p)->end)
-			err = part_prefix_batch(p, h->key->prefix, r->next[i], &b, &end);
+			err = part_prefix_batch(rc, p, h->key->prefix, r->next[i], &b, &end);
 		if (err == -ESTALE)
 			return err;
 		if (err == -EAGAIN)
@@ -538,11 +534,11 @@ static int check_changes(struct handle *h)
 	return result;
 }
 
-static int start_at(struct handle *h, struct word position, struct be_why *why)
+static int start_at(struct read_ctx *rc, struct handle *h, struct word position, struct be_why *why)
 {
 	struct prefix_reader *r = reader_of(h);
 	struct key_position p;
-	int err = key_position_get(position, &p) ?: take_position(r, &p) ?: check_changes(h);
+	int err = key_position_get(position, &p) ?: take_position(r, &p) ?: check_changes(rc, h);
 
 	if (err == -EAGAIN)
 		return err;
@@ -557,11 +553,11 @@ static int start_at(struct handle *h, struct word position, struct be_why *why)
 	return 0;
 }
 
-static int prefix_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		       struct be_why *why)
+static int prefix_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		       struct be_caller *c, struct be_why *why)
 {
 	const struct word position = fs->request->in.data;
-	int err = reader_new(fs, h) ?: key_merge_open(&reader_of(h)->merge, why);
+	int err = reader_new(fs, h) ?: key_merge_open(rc, &reader_of(h)->merge, why);
 	struct prefix_reader *r = reader_of(h);
 
 	if (err)
@@ -569,7 +565,7 @@ static int prefix_open(struct fs *fs, struct handle *h, const struct where *w, s
 	for (uint32_t i = 0; i < r->merge.part_cnt; i++)
 		r->next[i] = part_view(h->topic->parts[i])->end;
 	if (position.len)
-		err = start_at(h, position, why);
+		err = start_at(rc, h, position, why);
 	r->is_listed |= h->view.from.kind == POSITION_LATEST;
 	return err || r->page_cnt ? err : start_watches(fs, h);
 }
@@ -584,11 +580,11 @@ static int prefix_restore(struct fs *fs, struct handle *h, const struct saved_fi
 		       ?: start_watches(fs, h);
 }
 
-static int reopen_logs(struct handle *h, struct be_why *why)
+static int reopen_logs(struct read_ctx *rc, struct handle *h, struct be_why *why)
 {
 	struct prefix_reader *r = reader_of(h);
 
-	return r->is_listed ? part_open_all(h->topic) : key_merge_open(&r->merge, why);
+	return r->is_listed ? part_open_all(rc, h->topic) : key_merge_open(rc, &r->merge, why);
 }
 
 static void prefix_release(struct fs *fs, struct handle *h)

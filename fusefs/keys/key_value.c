@@ -11,17 +11,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-int key_value_find(struct be_partition *p, const struct key_dir *d, const struct record **ret,
-		   struct be_why *why)
+int key_value_find(struct read_ctx *rc, struct be_partition *p, const struct key_dir *d,
+		   const struct record **ret, struct be_why *why)
 {
 	const struct batch *b;
-	int r = part_open(p, why);
+	int r = part_open(rc, p, why);
 
 	if (!r)
-		r = part_require_end(p, why);
+		r = part_require_end(rc, p, why);
 	if (r)
 		return r;
-	r = part_key_last(p, d->key, &b);
+	r = part_key_last(rc, p, d->key, &b);
 	if (r == -ENODATA || (!r && b->recs[0].value_len == RECORD_NULL))
 		return -ENOENT;
 	if (r)
@@ -31,8 +31,8 @@ int key_value_find(struct be_partition *p, const struct key_dir *d, const struct
 	return r;
 }
 
-static int value_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		      struct be_why *why)
+static int value_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		      struct be_caller *c, struct be_why *why)
 {
 	struct buf *text = calloc(1, sizeof(*text));
 	const struct record *rec;
@@ -41,7 +41,7 @@ static int value_open(struct fs *fs, struct handle *h, const struct where *w, st
 	h->priv = text;
 	h->mode = READ_VALUE;
 	h->part = key_dir_part(h->key, h->topic);
-	r = text ? key_value_find(h->part, h->key, &rec, why) : -ENOMEM;
+	r = text ? key_value_find(rc, h->part, h->key, &rec, why) : -ENOMEM;
 	if (r == -ENOENT)
 		snprintf(why->text, sizeof(why->text), "the key no longer has a value");
 	if (r)

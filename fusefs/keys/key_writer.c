@@ -414,7 +414,7 @@ static void store_and_wait(struct fs_req *req, struct handle *h, enum part_until
 	/* A retry would forget what the previous process has already done for this request. */
 	if (writer_of(h)->s.is_creating && !(fs->relay && fs->relay->again_cnt) &&
 	    !handle_is_gone(h) && !part_open_to_append(h->part, &why) &&
-	    part_key_prepare(h->part, h->key->key, 0) == -EAGAIN) {
+	    part_key_prepare(fs_reading(req, true), h->part, h->key->key, 0) == -EAGAIN) {
 		fs_redo(req);
 		return;
 	}
@@ -644,8 +644,8 @@ static int writer_new(struct fs *fs, struct handle *h)
 	return 0;
 }
 
-static int writer_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		       struct be_why *why)
+static int writer_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		       struct be_caller *c, struct be_why *why)
 {
 	h->opener = handle_tgid(h, c->pid);
 	if (writer_new(fs, h))
@@ -653,7 +653,7 @@ static int writer_open(struct fs *fs, struct handle *h, const struct where *w, s
 	writer_of(h)->s.is_dirty = fs->request->in.flags & (O_TRUNC | O_EXCL);
 	writer_of(h)->s.is_creating = fs->request->in.flags & O_EXCL;
 	/* key_writer_admit() reports any other error of the log. */
-	return part_open(h->part, why) == -EAGAIN ? -EAGAIN : 0;
+	return part_open(rc, h->part, why) == -EAGAIN ? -EAGAIN : 0;
 }
 
 int key_writer_admit(struct fs_req *req, struct handle *h, struct completion *token,

@@ -26,8 +26,8 @@ static enum be_link_file file_of(const struct handle *h)
 	return (enum be_link_file)(h->kind - NODE_LINK_CONFIG);
 }
 
-static int open_file(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		     struct be_why *why)
+static int open_file(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		     struct be_caller *c, struct be_why *why)
 {
 	struct be_link link;
 
@@ -71,7 +71,8 @@ static void on_content(struct completion *token, int err, const struct be_why *w
 		f->has_snapshot = true;
 		if (h->rdwr)
 			rdwr_rewind_text(h);
-		text_read(&(struct file_read){ p->fs, p->req, h, p->size, p->off, 0, NULL });
+		text_read(&(struct file_read){ p->fs, p->req, h, p->size, p->off, 0, NULL,
+					       fs_reading(p->req, true) });
 	}
 	unpark(p->fs, p);
 }

@@ -7,16 +7,16 @@
 /* Bytes this near to the end were written a moment ago: nobody asks whether they are cached. */
 #define RECENT_BYTES (4 * MIB)
 
-int answer_add(struct answer *a, struct be_partition *part, uint64_t pos, size_t max,
-	       uint64_t *ret_next)
+int answer_add(struct read_ctx *rc, struct answer *a, struct be_partition *part, uint64_t pos,
+	       size_t max, uint64_t *ret_next)
 {
 	struct part_bytes *e = &a->extents[a->cnt];
 	int r;
 
 	if (a->cnt == ANSWER_EXTENT_CNT_MAX)
 		return -E2BIG;
-	r = a->earlier ? gathered_bytes(a->earlier, part, pos, max, e, ret_next)
-		       : part_bytes(part, pos, max, e, ret_next);
+	r = a->earlier ? gathered_bytes(rc, a->earlier, part, pos, max, e, ret_next)
+		       : part_bytes(rc, part, pos, max, e, ret_next);
 	if (r)
 		return r;
 	a->cnt++;
@@ -38,15 +38,15 @@ void answer_cut(struct answer *a, size_t len)
 	}
 }
 
-bool answer_is_warm(struct fs *fs, const struct answer *a, struct be_partition *part,
-		    uint64_t plain_end)
+bool answer_is_warm(struct read_ctx *rc, struct fs *fs, const struct answer *a,
+		    struct be_partition *part, uint64_t plain_end)
 {
 	if (part_view(part)->end_pos - MIN(plain_end, part_view(part)->end_pos) < RECENT_BYTES)
 		return true;
 	for (unsigned i = 0; i < a->cnt; i++) {
 		const struct part_bytes *e = &a->extents[i];
 
-		if (!part_is_warm(fs->parts, e))
+		if (!part_is_warm(rc, fs->parts, e))
 			return false;
 	}
 	return true;
@@ -65,13 +65,13 @@ bool answer_is_short(struct fs *fs, const struct answer *a)
 }
 
 /* The extents, behind what was copied before. */
-static int copy_extents(struct fs *fs, const struct answer *a)
+static int copy_extents(struct read_ctx *rc, struct fs *fs, const struct answer *a)
 {
 	size_t len = a->copied;
 
 	for (unsigned i = 0; i < a->cnt; i++) {
 		const struct part_bytes *e = &a->extents[i];
-		int r = part_copy(e, fs->scratch + len);
+		int r = part_copy(rc, e, fs->scratch + len);
 
 		if (r)
 			return r;
@@ -80,12 +80,12 @@ static int copy_extents(struct fs *fs, const struct answer *a)
 	return 0;
 }
 
-int answer_fold(struct fs *fs, struct answer *a)
+int answer_fold(struct read_ctx *rc, struct fs *fs, struct answer *a)
 {
 	int r;
 
 	fs->copied.len = 0;
-	r = copy_extents(fs, a);
+	r = copy_extents(rc, fs, a);
 	if (!r) {
 		a->copied = a->len;
 		a->cnt = 0;
@@ -93,7 +93,7 @@ int answer_fold(struct fs *fs, struct answer *a)
 	return r;
 }
 
-int answer_copy(struct fs *fs, const struct answer *a)
+int answer_copy(struct read_ctx *rc, struct fs *fs, const struct answer *a)
 {
 	const struct part_bytes *first = &a->extents[0];
 	bool is_one = a->cnt == 1 && !a->copied;
@@ -105,7 +105,7 @@ int answer_copy(struct fs *fs, const struct answer *a)
 	    fs->copied.seed == first->file)
 		return 0;
 	fs->copied.len = 0;
-	r = copy_extents(fs, a);
+	r = copy_extents(rc, fs, a);
 	if (!r && is_one) {
 		fs->copied.seed = first->file;
 		fs->copied.pos = first->file_pos;
@@ -121,12 +121,8 @@ void answer_send(struct fs *fs, struct fs_req *req, const struct answer *a, bool
 	if (!copied && fs_reply_spliced(req, a->extents, a->cnt, a->len))
 		return;
 	/* The caller has already counted these bytes as read, so it is too late for a retry. */
-	if (!copied) {
-		const bool could_block = part_may_block(fs->parts, true);
-
-		r = answer_copy(fs, a);
-		part_may_block(fs->parts, could_block);
-	}
+	if (!copied)
+		r = answer_copy(READ_NOW, fs, a);
 	fs_reply(req,
 		 &(struct fs_reply){ .err = r, .data = { (const char *)fs->scratch, a->len } });
 }

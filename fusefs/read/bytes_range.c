@@ -5,10 +5,12 @@
 #include "fusefs/read/range.h"
 #include "fusefs/restart/relay.h"
 
-static int get_ends(struct handle *h, int64_t *ret_next, int64_t *ret_stop, bool *ret_is_stale)
+static int get_ends(struct read_ctx *rc, struct handle *h, int64_t *ret_next, int64_t *ret_stop,
+		    bool *ret_is_stale)
 {
 	struct bytes *by = bytes_of(h);
-	int r = by->end_offset < 0 ? part_offset_at(h->part, by->end_plain, &by->end_offset) : 0;
+	int r = by->end_offset < 0 ? part_offset_at(rc, h->part, by->end_plain, &by->end_offset)
+				   : 0;
 
 	if (r)
 		return r;

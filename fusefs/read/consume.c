@@ -94,12 +94,12 @@ static int run_begin(struct handle *h, uint64_t stream_pos, uint64_t plain_pos)
  * The first position of a lines stream. 0, -EAGAIN (cold), -ENODATA (not written yet), -ESTALE once
  * (retention removed it), or another errno.
  */
-static int resolve(struct handle *h)
+static int resolve(struct read_ctx *rc, struct handle *h)
 {
 	struct be_partition *part = h->part;
 	uint64_t plain;
 	int64_t off;
-	int r = consume_position(part, &h->from, &off);
+	int r = consume_position(rc, part, &h->from, &off);
 
 	if (r)
 		return r;
@@ -109,7 +109,7 @@ static int resolve(struct handle *h)
 	}
 	if (off == part_view(part)->end && h->from.kind == POSITION_TIME_MS && !h->is_range)
 		return -ENODATA;
-	r = part_pos_of(part, off, &plain);
+	r = part_pos_of(rc, part, off, &plain);
 	if (!r)
 		r = run_begin(h, h->frontier, plain);
 	bytes_of(h)->resolved = !r;
@@ -127,25 +127,23 @@ bool consume_is_timed(const struct handle *h, struct time_span *ret)
 
 /* Where the records from *from on that lie in the range are one run, finds its ends. 1; 0: they are
  * not, or it takes longer to tell. */
-static int find_run(struct be_partition *part, const struct time_span *t, int64_t *from,
-		    int64_t *to)
+static int find_run(struct read_ctx *rc, struct be_partition *part, const struct time_span *t,
+		    int64_t *from, int64_t *to)
 {
 	int64_t end = part_view(part)->end, first, stop, more;
 	uint64_t work_max = part_work(part) + FIND_RUN_WORK;
-	bool was;
 	int r;
 
 	if (*from < part_view(part)->start)
 		return 0;
-	r = part_find_time(part, t, true, *from, end, work_max, &first);
+	r = part_find_time(rc, part, t, true, *from, end, work_max, &first);
 	if (!r)
-		r = part_find_time(part, t, false, first, end, work_max, &stop);
+		r = part_find_time(rc, part, t, false, first, end, work_max, &stop);
 	/* All that was written since may be looked at here: nobody waits for the device for that.
 	 */
-	was = part_may_block(part->topic->all, false);
 	if (!r)
-		r = part_find_time(part, t, true, stop, end, work_max, &more);
-	part_may_block(part->topic->all, was);
+		r = part_find_time(&(struct read_ctx){ .since = rc->since }, part, t, true, stop,
+				   end, work_max, &more);
 	/* A read by records returns those before the corruption, and then fails. */
 	if (r || more < end)
 		return r == -EINPROGRESS || r == -EAGAIN || r == -EIO ? 0 : r;
@@ -155,7 +153,7 @@ static int find_run(struct be_partition *part, const struct time_span *t, int64_
 }
 
 /* 1: it is to be read by records. */
-static int open_lines(struct handle *h)
+static int open_lines(struct read_ctx *rc, struct handle *h)
 {
 	struct bytes *by = h->priv;
 	struct be_partition *part = h->part;
@@ -173,15 +171,15 @@ static int open_lines(struct handle *h)
 	}
 	/* Both ends of a range, and every position that is relative to now, are fixed here. */
 	if (h->is_range && h->view.to.kind != POSITION_NONE && !is_timed) {
-		r = consume_position(part, &h->view.to, &to);
+		r = consume_position(rc, part, &h->view.to, &to);
 		if (r)
 			return r;
 		to = MIN(to, part_view(part)->end);
 	}
 	if (h->is_range || h->from.kind != POSITION_OFFSET) {
-		r = consume_position(part, &h->from, &from);
+		r = consume_position(rc, part, &h->from, &from);
 		if (!r && is_timed) {
-			r = find_run(part, &t, &from, &to);
+			r = find_run(rc, part, &t, &from, &to);
 			r = r < 0 ? r : !r;
 		}
 		if (r)
@@ -192,13 +190,13 @@ static int open_lines(struct handle *h)
 	if (h->is_range) {
 		to = MAX(to, part_view(part)->start);
 		by->end_offset = to;
-		r = part_pos_of(part, to, &by->end_plain);
+		r = part_pos_of(rc, part, to, &by->end_plain);
 		if (r)
 			return r;
 		if (from >= to)
 			h->from = (struct position){ POSITION_OFFSET, to };
 	}
-	r = resolve(h);
+	r = resolve(rc, h);
 	if (r == -ESTALE) {
 		by->stale_due = true;
 		return 0;
@@ -206,9 +204,9 @@ static int open_lines(struct handle *h)
 	return r == -ENODATA ? 0 : r;
 }
 
-static int open_reader(struct handle *h, struct be_why *why)
+static int open_reader(struct read_ctx *rc, struct handle *h, struct be_why *why)
 {
-	int r = handle_open_part(h, why);
+	int r = handle_open_part(rc, h, why);
 
 	if (r)
 		return r;
@@ -218,10 +216,10 @@ static int open_reader(struct handle *h, struct be_why *why)
 		snprintf(why->text, sizeof(why->text),
 			 "the offset is past the last known end, and the partition's state is %s",
 			 part_state_name(part_state(h->part)));
-		return part_check_end(h->part) ?: -EHOSTUNREACH;
+		return part_check_end(rc, h->part) ?: -EHOSTUNREACH;
 	}
 	return h->view.is_plain || h->view.is_range || position_needs_end(&h->view.from)
-		       ? consume_check_end(h, why)
+		       ? consume_check_end(rc, h, why)
 		       : 0;
 }
 
@@ -231,19 +229,19 @@ static int bytes_new(struct handle *h)
 	return h->priv ? 0 : -ENOMEM;
 }
 
-static int open_plain_file(struct fs *fs, struct handle *h, const struct where *w,
-			   struct be_caller *c, struct be_why *why)
+static int open_plain_file(struct read_ctx *rc, struct fs *fs, struct handle *h,
+			   const struct where *w, struct be_caller *c, struct be_why *why)
 {
-	int r = open_reader(h, why);
+	int r = open_reader(rc, h, why);
 
 	h->mode = READ_PLAIN;
 	return r ? r : bytes_new(h);
 }
 
-static int open_window(struct fs *fs, struct handle *h, const struct be_caller *c,
-		       struct be_why *why)
+static int open_window(struct read_ctx *rc, struct fs *fs, struct handle *h,
+		       const struct be_caller *c, struct be_why *why)
 {
-	int r = window_open(fs, h, why);
+	int r = window_open(rc, fs, h, why);
 
 	if (!r)
 		r = range_open(h, window_of(h)->feed_cnt, c->pid);
@@ -251,31 +249,31 @@ static int open_window(struct fs *fs, struct handle *h, const struct be_caller *
 	return r;
 }
 
-static int open_lines_file(struct fs *fs, struct handle *h, const struct where *w,
-			   struct be_caller *c, struct be_why *why)
+static int open_lines_file(struct read_ctx *rc, struct fs *fs, struct handle *h,
+			   const struct where *w, struct be_caller *c, struct be_why *why)
 {
-	int r = open_reader(h, why);
+	int r = open_reader(rc, h, why);
 
 	if (!r)
 		r = bytes_new(h);
 	if (r)
 		return r;
-	r = open_lines(h);
+	r = open_lines(rc, h);
 	if (r == 1) {
 		handle_set_ops(fs, h, &window_file_ops, NULL);
-		return open_window(fs, h, c, why);
+		return open_window(rc, fs, h, c, why);
 	}
 	if (r)
 		snprintf(why->text, sizeof(why->text), "%s", fs_log_fault(h->part, r));
 	return r ? r : range_open(h, 1, c->pid);
 }
 
-static int open_window_file(struct fs *fs, struct handle *h, const struct where *w,
-			    struct be_caller *c, struct be_why *why)
+static int open_window_file(struct read_ctx *rc, struct fs *fs, struct handle *h,
+			    const struct where *w, struct be_caller *c, struct be_why *why)
 {
-	int r = open_reader(h, why);
+	int r = open_reader(rc, h, why);
 
-	return r ? r : open_window(fs, h, c, why);
+	return r ? r : open_window(rc, fs, h, c, why);
 }
 
 static void consume_close(struct fs *fs, struct handle *h)
@@ -377,13 +375,14 @@ static void hold_all(struct handle *h, const struct answer *a)
 }
 
 /* What stands at pos in a segment that was replaced since this handle read in it. */
-static int add_held(struct handle *h, struct answer *a, uint64_t pos, size_t max)
+static int add_held(struct read_ctx *rc, struct handle *h, struct answer *a, uint64_t pos,
+		    size_t max)
 {
 	struct bytes *by = h->priv;
 
 	for (unsigned i = 0; i < ARRAY_CNT(by->held); i++) {
 		struct part_bytes *e = &a->extents[a->cnt];
-		int r = by->held[i] ? part_held_bytes(by->held[i], pos, max, e) : -ENXIO;
+		int r = by->held[i] ? part_held_bytes(rc, by->held[i], pos, max, e) : -ENXIO;
 
 		if (r == -ENXIO)
 			continue;
@@ -403,10 +402,10 @@ static void finish(struct file_read *rd, struct answer *a, uint64_t plain_end)
 	int r = 0;
 
 	if (!(rd->p && rd->p->tries >= DISK_MISSES_MAX) &&
-	    !answer_is_warm(rd->fs, a, h->part, plain_end))
+	    !answer_is_warm(rd->read, rd->fs, a, h->part, plain_end))
 		r = -EAGAIN;
 	if (!r && copy)
-		r = answer_copy(rd->fs, a);
+		r = answer_copy(rd->read, rd->fs, a);
 	if (r) {
 		consume_retry_or_fail(rd, r, fs_log_fault(h->part, r));
 		return;
@@ -437,10 +436,10 @@ static bool translate(const struct handle *h, uint64_t off, uint64_t *ret_plain,
 }
 
 /* Makes room in an answer that has no more; what it ended with stays readable. */
-static int fold(struct fs *fs, struct handle *h, struct answer *a)
+static int fold(struct read_ctx *rc, struct fs *fs, struct handle *h, struct answer *a)
 {
 	struct segment *last = a->extents[a->cnt - 1].seg;
-	int r = a->cnt == ANSWER_EXTENT_CNT_MAX ? answer_fold(fs, a) : 0;
+	int r = a->cnt == ANSWER_EXTENT_CNT_MAX ? answer_fold(rc, fs, a) : 0;
 
 	if (!r && !a->cnt)
 		hold(h, last);
@@ -452,8 +451,8 @@ static int fold(struct fs *fs, struct handle *h, struct answer *a)
  * log, past what compaction has removed. 0: the answer may be empty (end). -ESTALE, -ESPIPE,
  * -EAGAIN, -EIO.
  */
-static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size_t size,
-			 uint64_t off, uint64_t *ret_plain)
+static int gather_stream(struct read_ctx *rc, struct fs *fs, struct handle *h, struct answer *a,
+			 size_t size, uint64_t off, uint64_t *ret_plain)
 {
 	struct bytes *by = h->priv;
 	uint64_t plain, left, next;
@@ -471,12 +470,12 @@ static int gather_stream(struct fs *fs, struct handle *h, struct answer *a, size
 			max = (size_t)MIN(max, by->end_plain - MIN(plain, by->end_plain));
 		if (!max)
 			return 0;
-		r = a->cnt ? fold(fs, h, a) : 0;
+		r = a->cnt ? fold(rc, fs, h, a) : 0;
 		if (r)
 			return r;
-		r = answer_add(a, h->part, plain, max, &next);
+		r = answer_add(rc, a, h->part, plain, max, &next);
 		if (r == -ENXIO)
-			r = add_held(h, a, plain, max);
+			r = add_held(rc, h, a, plain, max);
 		/* The number of compressed batches or of uploaded ranges must not shorten it. */
 		if (!r && h->mode == READ_PLAIN)
 			cnt--;
@@ -534,9 +533,9 @@ static void read_plain(struct file_read *rd)
 	if (!rd->p && !(rd->flags & READ_MAPPED) && awaits_end(rd->req, h, rd->size, rd->off))
 		return;
 	if (by->streaming && rd->off <= h->frontier && !(rd->flags & READ_MAPPED))
-		r = gather_stream(rd->fs, h, &a, rd->size, rd->off, &plain);
+		r = gather_stream(rd->read, rd->fs, h, &a, rd->size, rd->off, &plain);
 	if (r == -ESPIPE)
-		r = partition_file_gather(rd->fs, h, &a, rd->size, rd->off, rd->flags);
+		r = partition_file_gather(rd->read, rd->fs, h, &a, rd->size, rd->off, rd->flags);
 	if (r == -EAGAIN) {
 		consume_warm(rd);
 	} else if (r == -ERANGE) {
@@ -547,7 +546,9 @@ static void read_plain(struct file_read *rd)
 					  : fs_log_fault(h->part, r));
 	} else if (!a.len) {
 		/* A reader that polls the end, such as tail -f, outlasts an outage. */
-		r = by->has_met_end || rd->flags & READ_MAPPED ? 0 : consume_check_end(h, &why);
+		r = by->has_met_end || rd->flags & READ_MAPPED
+			    ? 0
+			    : consume_check_end(rd->read, h, &why);
 		by->has_met_end |= !r;
 		if (r)
 			consume_retry_or_fail(rd, r, why.text);
@@ -610,9 +611,9 @@ static void read_lines(struct file_read *rd)
 		return;
 	}
 	if (!by->resolved)
-		r = resolve(h);
+		r = resolve(rd->read, h);
 	if (!r)
-		r = gather_stream(rd->fs, h, &a, rd->size, rd->off, &plain);
+		r = gather_stream(rd->read, rd->fs, h, &a, rd->size, rd->off, &plain);
 	if (r == -EAGAIN) {
 		consume_warm(rd);
 	} else if ((r == -ENODATA || (!r && !a.len)) && !h->is_range && has_lost_end(h, rd->off)) {
@@ -632,7 +633,8 @@ static void read_lines(struct file_read *rd)
 }
 
 /* Before a read: -EAGAIN if another broker must first be asked whether there are more records. */
-static int consume_ask(struct fs *fs, struct handle *h, size_t size, uint64_t off)
+static int consume_ask(struct read_ctx *rc, struct fs *fs, struct handle *h, size_t size,
+		       uint64_t off)
 {
 	struct be_why why;
 
@@ -640,9 +642,9 @@ static int consume_ask(struct fs *fs, struct handle *h, size_t size, uint64_t of
 		return 0;
 	if (h->mode == READ_PLAIN && off + size <= part_view(h->part)->end_pos)
 		return 0;
-	if (h->mode != READ_PLAIN && (h->is_range || handle_is_readable(fs, h)))
+	if (h->mode != READ_PLAIN && (h->is_range || handle_is_readable(rc, fs, h)))
 		return 0;
-	return h->part ? part_open(h->part, &why) : part_open_all(h->topic);
+	return h->part ? part_open(rc, h->part, &why) : part_open_all(rc, h->topic);
 }
 
 static void begin_read(struct file_read *rd)
@@ -652,15 +654,15 @@ static void begin_read(struct file_read *rd)
 	/* Only a broker with a replica knows whether there is more. A mapping ends at a size that
 	 * this mount has already reported. */
 	if (!(rd->h->mode == READ_PLAIN && rd->flags & READ_MAPPED) &&
-	    consume_ask(rd->fs, rd->h, rd->size, rd->off) == -EAGAIN)
+	    consume_ask(rd->read, rd->fs, rd->h, rd->size, rd->off) == -EAGAIN)
 		fs_redo(rd->req);
 	else
 		consume_read(rd);
 }
 
-static int reopen_logs(struct handle *h, struct be_why *why)
+static int reopen_logs(struct read_ctx *rc, struct handle *h, struct be_why *why)
 {
-	return h->part ? part_open(h->part, why) : part_open_all(h->topic);
+	return h->part ? part_open(rc, h->part, why) : part_open_all(rc, h->topic);
 }
 
 static void try_plain(struct file_read *rd)
@@ -676,7 +678,7 @@ static void try_lines(struct file_read *rd)
 	consume_put_place(rd->fs, rd->h);
 }
 
-static bool lines_ready(struct fs *fs, struct handle *h)
+static bool lines_ready(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct bytes *by = h->priv;
 	struct be_partition *part = h->part;
@@ -687,7 +689,7 @@ static bool lines_ready(struct fs *fs, struct handle *h)
 	if (!by->resolved) {
 		int64_t off;
 
-		return consume_position(part, &h->from, &off) || off < part_view(part)->end;
+		return consume_position(rc, part, &h->from, &off) || off < part_view(part)->end;
 	}
 	return !translate(h, h->frontier, &plain, &left) || plain < part_view(part)->end_pos;
 }

@@ -55,8 +55,8 @@ static void save(struct gathered *g, struct piece next)
 	}
 }
 
-int gathered_bytes(struct gathered *g, struct be_partition *part, uint64_t pos, size_t max_len,
-		   struct part_bytes *ret, uint64_t *ret_next)
+int gathered_bytes(struct read_ctx *rc, struct gathered *g, struct be_partition *part, uint64_t pos,
+		   size_t max_len, struct part_bytes *ret, uint64_t *ret_next)
 {
 	const struct piece *old;
 	int r;
@@ -74,7 +74,7 @@ int gathered_bytes(struct gathered *g, struct be_partition *part, uint64_t pos, 
 		ret->len = (size_t)MIN(old->end - pos, (uint64_t)max_len);
 		return 0;
 	}
-	r = part_bytes(part, pos, max_len, ret, ret_next);
+	r = part_bytes(rc, part, pos, max_len, ret, ret_next);
 	if (!r && ret->mem && !ret->seg)
 		save(g, (struct piece){ pos, pos + ret->len, *ret });
 	else if (r == -ENXIO && piece_cnt(g))

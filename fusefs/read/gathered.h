@@ -21,8 +21,9 @@ struct gathered {
 /* Starts an attempt that gathers at most max_len bytes. Returns g. */
 struct gathered *gathered_rewind(struct gathered *g, size_t max_len);
 /* Like part_bytes(). Replayed bytes are borrowed until the next attempt. */
-MUST_CHECK int gathered_bytes(struct gathered *g, struct be_partition *part, uint64_t pos,
-			      size_t max_len, struct part_bytes *ret, uint64_t *ret_next);
+MUST_CHECK int gathered_bytes(struct read_ctx *rc, struct gathered *g, struct be_partition *part,
+			      uint64_t pos, size_t max_len, struct part_bytes *ret,
+			      uint64_t *ret_next);
 void gathered_fini(struct gathered *g);
 
 #endif

@@ -6,7 +6,7 @@
 #define END_LEN MIB
 
 /* Returns -ERANGE if a byte from `pos` on was deleted, or else 0 or the error of part_bytes(). */
-static int check_rest(struct be_partition *p, uint64_t pos)
+static int check_rest(struct read_ctx *rc, struct be_partition *p, uint64_t pos)
 {
 	const struct part_view v = *part_view(p);
 	struct part_bytes bytes;
@@ -16,7 +16,7 @@ static int check_rest(struct be_partition *p, uint64_t pos)
 	if (pos < v.start_pos)
 		return -ERANGE;
 	while (!err && topic_may_have_gaps(p->topic) && pos < v.end_pos) {
-		err = part_bytes(p, pos, (size_t)MIN(v.end_pos - pos, (uint64_t)MIB), &bytes,
+		err = part_bytes(rc, p, pos, (size_t)MIN(v.end_pos - pos, (uint64_t)MIB), &bytes,
 				 &next);
 		pos += err ? 0 : bytes.len;
 	}
@@ -24,7 +24,7 @@ static int check_rest(struct be_partition *p, uint64_t pos)
 }
 
 /* Returns -ERANGE if compaction has removed a record. */
-static int check_uncompacted(struct be_partition *p)
+static int check_uncompacted(struct read_ctx *rc, struct be_partition *p)
 {
 	const struct part_view v = *part_view(p);
 	int64_t first, cnt;
@@ -35,7 +35,7 @@ static int check_uncompacted(struct be_partition *p)
 	/* That call would count the records that an erasure hides. */
 	if (p->erasures)
 		return -ERANGE;
-	err = part_back_offsets(p, v.end, v.end - v.start, &first, &cnt);
+	err = part_back_offsets(rc, p, v.end, v.end - v.start, &first, &cnt);
 	return err ?: cnt < v.end - v.start ? -ERANGE : 0;
 }
 
@@ -60,20 +60,20 @@ static uint64_t shifted_end(const struct handle *h)
  * end of the file and truncates every mapping. It fails at the very start of a compacted file,
  * because only there can a program that uses sendfile() still fall back to read().
  */
-int partition_file_gather(struct fs *fs, struct handle *h, struct answer *a, size_t size,
-			  uint64_t off, unsigned flags)
+int partition_file_gather(struct read_ctx *rc, struct fs *fs, struct handle *h, struct answer *a,
+			  size_t size, uint64_t off, unsigned flags)
 {
 	const bool is_mapped = flags & READ_MAPPED;
-	int err = is_mapped && !off ? check_uncompacted(h->part) : 0;
+	int err = is_mapped && !off ? check_uncompacted(rc, h->part) : 0;
 	uint64_t next;
 
 	if (is_mapped ? shifted_end(h) : off < shifted_end(h))
 		return -ERANGE;
 	while (!err && a->len < size) {
-		err = a->cnt == ANSWER_EXTENT_CNT_MAX ? answer_fold(fs, a) : 0;
+		err = a->cnt == ANSWER_EXTENT_CNT_MAX ? answer_fold(rc, fs, a) : 0;
 		if (err)
 			return err;
-		err = answer_add(a, h->part, off + a->len, size - a->len, &next);
+		err = answer_add(rc, a, h->part, off + a->len, size - a->len, &next);
 	}
 	if (err == -ENXIO || err == -ESTALE)
 		err = -ERANGE;
@@ -100,17 +100,13 @@ void partition_file_refuse_read(struct file_read *rd)
 /* tail and tac read a file from its start if this call fails, and so get the right bytes. */
 bool partition_file_stops_seek_end(struct fs_req *req, struct handle *h)
 {
-	struct fs *fs = req->fs;
-	bool could_block;
 	uint64_t end;
 	int err;
 
 	if (!h || h->mode != READ_PLAIN || !h->part->is_open)
 		return false;
 	end = part_view(h->part)->end_pos;
-	could_block = part_may_block(fs->parts, fs_must_block(req));
-	err = check_rest(h->part, end - MIN(end, (uint64_t)END_LEN));
-	part_may_block(fs->parts, could_block);
+	err = check_rest(fs_reading(req, false), h->part, end - MIN(end, (uint64_t)END_LEN));
 	if (err == -EAGAIN)
 		fs_redo(req);
 	else if (err == -ERANGE)
@@ -126,10 +122,10 @@ bool partition_file_stops_seek_end(struct fs_req *req, struct handle *h)
 void partition_file_seek_data(struct fs_req *req, struct handle *h, uint64_t off)
 {
 	uint64_t pos = off;
-	int err = off ? 0 : check_uncompacted(h->part);
+	int err = off ? 0 : check_uncompacted(fs_reading(req, true), h->part);
 
 	if (!err && (!bytes_of(h)->streaming || off > h->frontier))
-		err = part_seek_data(h->part, off, &pos);
+		err = part_seek_data(fs_reading(req, true), h->part, off, &pos);
 	if (err == -EAGAIN)
 		fs_redo(req);
 	else if (!off && (err == -ENXIO || err == -ERANGE || (!err && pos)))

@@ -10,8 +10,8 @@
 
 /* Gathers the bytes at a position of the partition file. -ERANGE: they were deleted, or the file
  * has already returned them at other positions. Otherwise it fails like answer_add(). */
-MUST_CHECK int partition_file_gather(struct fs *fs, struct handle *h, struct answer *a, size_t size,
-				     uint64_t off, unsigned flags);
+MUST_CHECK int partition_file_gather(struct read_ctx *rc, struct fs *fs, struct handle *h,
+				     struct answer *a, size_t size, uint64_t off, unsigned flags);
 /* Fails a read after -ERANGE. */
 void partition_file_refuse_read(struct file_read *rd);
 /* For SEEK_END in any open file. Returns true if the request has failed or will be retried. */

@@ -21,7 +21,7 @@ static bool is_all_lines(enum node_kind kind, const struct view *v)
 
 /* The true size of `all`, or more if compaction has left gaps. An
  * unavailable partition counts as a byte, so that a program opens the file and gets the error. */
-static uint64_t sum_partitions(struct be_topic *t)
+static uint64_t sum_partitions(struct read_ctx *rc, struct be_topic *t)
 {
 	uint64_t sum = 0;
 
@@ -29,7 +29,7 @@ static uint64_t sum_partitions(struct be_topic *t)
 		struct be_partition *p = t->parts[i];
 		const struct part_view *v = part_view(p);
 
-		sum += p->is_open && !part_check_end(p) ? v->end_pos - v->start_pos : 1;
+		sum += p->is_open && !part_check_end(rc, p) ? v->end_pos - v->start_pos : 1;
 	}
 	return sum;
 }
@@ -146,11 +146,11 @@ bool path_size_replies(struct fs_req *req, const struct where *w, struct stat *s
 		vary_times(req->fs, st);
 		return false;
 	}
-	if (part_open_all(w->topic) == -EAGAIN) {
+	if (part_open_all(fs_reading(req, true), w->topic) == -EAGAIN) {
 		fs_redo(req);
 		return true;
 	}
-	st->st_size = (off_t)sum_partitions(w->topic);
+	st->st_size = (off_t)sum_partitions(fs_reading(req, true), w->topic);
 	inode_size_reply_once(req, w, st);
 	return true;
 }

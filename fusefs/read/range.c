@@ -164,14 +164,11 @@ bool range_waits_for_size(struct fs_req *req, struct handle *h)
 
 	if (h->range->s.has_size)
 		return false;
-	err = h->is_resumed ? h->ops->reopen(h, &why) : 0;
+	err = h->is_resumed ? h->ops->reopen(fs_reading(req, false), h, &why) : 0;
 	if (!err) {
-		bool could_block = part_may_block(fs->parts, fs_must_block(req));
-
 		h->is_resumed = false;
 		h->range->walk.work_left = READ_WORK_MAX;
-		err = range_compute_size(fs, h);
-		part_may_block(fs->parts, could_block);
+		err = range_compute_size(fs_reading(req, false), fs, h);
 	}
 	if (err && !range_retries(req, err))
 		fs_refuse_handle(req, err, h, "the size is unknown: %s",
@@ -256,18 +253,19 @@ static void read_bytes(struct file_read *rd, size_t len)
 
 	while (!err && a.len < len) {
 		if (a.cnt == ANSWER_EXTENT_CNT_MAX)
-			err = answer_fold(rd->fs, &a);
+			err = answer_fold(rd->read, rd->fs, &a);
 		if (!err)
-			err = answer_add(&a, rd->h->part, pos + a.len, len - a.len, &next);
+			err = answer_add(rd->read, &a, rd->h->part, pos + a.len, len - a.len,
+					 &next);
 	}
 	if (a.len && may_be_short(rd, err))
 		err = 0;
 	if (!err && !(rd->p && rd->p->tries >= DISK_MISSES_MAX) &&
-	    !answer_is_warm(rd->fs, &a, rd->h->part, pos + a.len))
+	    !answer_is_warm(rd->read, rd->fs, &a, rd->h->part, pos + a.len))
 		err = -EAGAIN;
 	is_copied = answer_is_short(rd->fs, &a);
 	if (!err && is_copied)
-		err = answer_copy(rd->fs, &a);
+		err = answer_copy(rd->read, rd->fs, &a);
 	if (err == -ESTALE) {
 		on_overtaken(rd, r->first);
 	} else if (err) {
@@ -302,10 +300,10 @@ static void move_to(struct range *r, uint64_t off, uint64_t end)
 	r->text_pos += unused;
 }
 
-static int render(struct range *r, uint64_t off, uint64_t end)
+static int render(struct read_ctx *rc, struct range *r, uint64_t off, uint64_t end)
 {
 	struct buf *piece = &r->walk.piece;
-	int err = range_approach(r, off);
+	int err = range_approach(rc, r, off);
 
 	if (err)
 		return err;
@@ -314,7 +312,7 @@ static int render(struct range *r, uint64_t off, uint64_t end)
 		const uint64_t start = r->walk.at->pos;
 		bool is_end;
 
-		err = range_next_piece(r, &is_end);
+		err = range_next_piece(rc, r, &is_end);
 		if (!err && r->walk.at->pos <= off)
 			r->text_pos = r->walk.at->pos;
 		else if (!err && start == r->text_pos + r->text.len && start < end + AHEAD_BYTES)
@@ -385,7 +383,7 @@ static void reply_records(struct file_read *rd, size_t len)
 static void read_records(struct file_read *rd, size_t len)
 {
 	struct range *r = rd->h->range;
-	int err = ready_len(r, rd->off) >= len ? 0 : render(r, rd->off, rd->off + len);
+	int err = ready_len(r, rd->off) >= len ? 0 : render(rd->read, r, rd->off, rd->off + len);
 	const struct range_mark *m;
 
 	if (err == RANGE_CHANGED) {
@@ -469,7 +467,8 @@ void range_read(struct file_read *rd)
 	/* The sequential reader may start later than an unfinished computation did. */
 	if (is_next && !h->frontier && r->s.phase < RANGE_SIZED)
 		r->s.phase = RANGE_NEW;
-	err = is_next ? range_find_ends(rd->fs, h) : range_compute_size(rd->fs, h);
+	err = is_next ? range_find_ends(rd->read, rd->fs, h)
+		      : range_compute_size(rd->read, rd->fs, h);
 	if (err == -EINPROGRESS || err == -EAGAIN || (err && !is_next)) {
 		wait_or_fail(rd, err);
 	} else if (r->s.is_lost ||

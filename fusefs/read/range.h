@@ -14,7 +14,8 @@
 struct range_reader {
 	/* Gets the next offset and the end offset of each partition, and whether the next read must
 	 * fail with ESTALE. Can return -EINPROGRESS, -EAGAIN or an error. */
-	int (*get_ends)(struct handle *h, int64_t *ret_next, int64_t *ret_stop, bool *ret_is_stale);
+	int (*get_ends)(struct read_ctx *rc, struct handle *h, int64_t *ret_next, int64_t *ret_stop,
+			bool *ret_is_stale);
 	/* Whether it can return the bytes at this position, which is not past the frontier. */
 	bool (*holds)(const struct handle *h, uint64_t pos);
 	/* Makes it continue with these offsets at h->frontier, forgetting all earlier bytes. */

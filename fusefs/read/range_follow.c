@@ -60,7 +60,7 @@ static bool is_due(struct fs_req *req, struct handle *h)
 	return s->is_tail || (s->has_met_end && s->phase != RANGE_SEQUENTIAL);
 }
 
-static int follow(struct fs *fs, struct handle *h)
+static int follow(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct range *r = h->range;
 	int err = 0;
@@ -71,7 +71,7 @@ static int follow(struct fs *fs, struct handle *h)
 	}
 	r->s.is_following = true;
 	if (!h->view.has_at)
-		err = window_extend(fs, h);
+		err = window_extend(rc, fs, h);
 	range_changed(fs, h);
 	return err;
 }
@@ -79,16 +79,13 @@ static int follow(struct fs *fs, struct handle *h)
 bool range_waits_for_end(struct fs_req *req, struct handle *h)
 {
 	struct fs *fs = req->fs;
-	bool could_block;
 	int err;
 
 	if (!is_due(req, h))
 		return false;
 	if (fs_makes_sure(req, &(struct where){ .kind = h->kind, .topic = h->topic }))
 		return true;
-	could_block = part_may_block(fs->parts, fs_must_block(req));
-	err = follow(fs, h);
-	part_may_block(fs->parts, could_block);
+	err = follow(fs_reading(req, false), fs, h);
 	if (range_retries(req, err))
 		return true;
 	h->range->has_error_ahead = err;

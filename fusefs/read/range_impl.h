@@ -93,14 +93,14 @@ void range_read_followed(struct file_read *rd);
 
 /* range_size.c. The first four return -EINPROGRESS when the walk's work is used up. */
 /* Records where the range starts. Does nothing once the file has returned data. */
-MUST_CHECK int range_find_ends(struct fs *fs, struct handle *h);
+MUST_CHECK int range_find_ends(struct read_ctx *rc, struct fs *fs, struct handle *h);
 /* Advances to RANGE_SIZED or RANGE_SEQUENTIAL. Also returns -EAGAIN or an error. */
-MUST_CHECK int range_compute_size(struct fs *fs, struct handle *h);
+MUST_CHECK int range_compute_size(struct read_ctx *rc, struct fs *fs, struct handle *h);
 /* Renders the next piece into walk.piece, and compares it with the index or extends the index. */
-MUST_CHECK int range_next_piece(struct range *r, bool *ret_is_end);
+MUST_CHECK int range_next_piece(struct read_ctx *rc, struct range *r, bool *ret_is_end);
 /* Makes the index start at or before this position. For lines without gaps, it also skips a long
  * stretch between the last mark and that position. Also returns -EAGAIN or an error. */
-MUST_CHECK int range_approach(struct range *r, uint64_t off);
+MUST_CHECK int range_approach(struct read_ctx *rc, struct range *r, uint64_t off);
 /* Offers the index to the cache. */
 void range_share_index(struct fs *fs, const struct range *r);
 

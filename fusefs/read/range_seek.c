@@ -40,7 +40,8 @@ bool range_seek_is_possible(const struct range_walk *w, const int64_t *first)
 }
 
 /* Starts with the cuts before the first record and after the last one. */
-static int measure(struct range_seek *s, struct range_walk *w, const int64_t *first)
+static int measure(struct read_ctx *rc, struct range_seek *s, struct range_walk *w,
+		   const int64_t *first)
 {
 	for (; s->measured_cnt < w->cnt; s->measured_cnt++) {
 		struct be_partition *part = range_part(w->h, s->measured_cnt);
@@ -54,8 +55,8 @@ static int measure(struct range_seek *s, struct range_walk *w, const int64_t *fi
 		if (w->work_left <= 0)
 			return -EINPROGRESS;
 		w->work_left -= LOOKUP_WORK;
-		err = range_pos_of(part, p[LOW].off, &p[LOW].pos)
-			      ?: range_pos_of(part, p[HIGH].off, &p[HIGH].pos);
+		err = range_pos_of(rc, part, p[LOW].off, &p[LOW].pos)
+			      ?: range_pos_of(rc, part, p[HIGH].off, &p[HIGH].pos);
 		if (err)
 			return err;
 		/* The first probe is just after the newest record. */
@@ -66,8 +67,8 @@ static int measure(struct range_seek *s, struct range_walk *w, const int64_t *fi
 }
 
 /* Finds one partition's point in the cut at time_ms. p[PROBE].off keeps the progress. */
-static int probe_partition(struct range_walk *w, struct be_partition *part, struct point *p,
-			   int64_t time_ms)
+static int probe_partition(struct read_ctx *rc, struct range_walk *w, struct be_partition *part,
+			   struct point *p, int64_t time_ms)
 {
 	const struct time_span newer = { time_ms, INT64_MAX };
 	const uint64_t work = part_work(part);
@@ -79,13 +80,13 @@ static int probe_partition(struct range_walk *w, struct be_partition *part, stru
 	}
 	if (w->work_left <= 0)
 		return -EINPROGRESS;
-	err = part_find_time(part, &newer, true, p[PROBE].off, p[HIGH].off,
+	err = part_find_time(rc, part, &newer, true, p[PROBE].off, p[HIGH].off,
 			     work + (uint64_t)w->work_left, &p[PROBE].off);
 	w->work_left -= LOOKUP_WORK + (int64_t)(MAX(part_work(part), work) - work);
 	if (err)
 		return err;
 	if (p[PROBE].off != p[LOW].off && p[PROBE].off != p[HIGH].off)
-		return part_pos_of(part, p[PROBE].off, &p[PROBE].pos);
+		return part_pos_of(rc, part, p[PROBE].off, &p[PROBE].pos);
 	p[PROBE] = p[p[PROBE].off == p[LOW].off ? LOW : HIGH];
 	return 0;
 }
@@ -97,7 +98,7 @@ static uint64_t span_ms(const struct range_seek *s)
 }
 
 /* Looks up a cut between the low and the high one, and replaces one of them by it. */
-static int narrow(struct range_seek *s, struct range_walk *w)
+static int narrow(struct read_ctx *rc, struct range_seek *s, struct range_walk *w)
 {
 	const uint64_t step_ms = MAX(MIN(s->step_ms, span_ms(s) / 2), (uint64_t)1);
 	uint64_t pos = s->low_pos;
@@ -105,7 +106,7 @@ static int narrow(struct range_seek *s, struct range_walk *w)
 
 	s->time_ms[PROBE] = (int64_t)((uint64_t)s->time_ms[HIGH] - step_ms);
 	for (; s->probed_cnt < w->cnt; s->probed_cnt++) {
-		const int err = probe_partition(w, range_part(w->h, s->probed_cnt),
+		const int err = probe_partition(rc, w, range_part(w->h, s->probed_cnt),
 						s->points[s->probed_cnt], s->time_ms[PROBE]);
 
 		if (err)
@@ -130,7 +131,7 @@ static int narrow(struct range_seek *s, struct range_walk *w)
 }
 
 /* All records between the cuts have the same rank. Moves the low cut to the target's record. */
-static int split_tie(struct range_seek *s, struct range_walk *w)
+static int split_tie(struct read_ctx *rc, struct range_seek *s, struct range_walk *w)
 {
 	for (uint32_t i = 0; i < w->cnt; i++) {
 		struct be_partition *part = range_part(w->h, i);
@@ -139,8 +140,8 @@ static int split_tie(struct range_seek *s, struct range_walk *w)
 		const bool has_target = left < to.pos - p[LOW].pos;
 
 		if (has_target) {
-			const int err = part_offset_at(part, p[LOW].pos + left, &to.off)
-						?: part_pos_of(part, to.off, &to.pos);
+			const int err = part_offset_at(rc, part, p[LOW].pos + left, &to.off)
+						?: part_pos_of(rc, part, to.off, &to.pos);
 
 			if (err)
 				return err;
@@ -155,20 +156,21 @@ static int split_tie(struct range_seek *s, struct range_walk *w)
 	return 0;
 }
 
-static int search(struct range_seek *s, struct range_walk *w, const int64_t *first)
+static int search(struct read_ctx *rc, struct range_seek *s, struct range_walk *w,
+		  const int64_t *first)
 {
-	int err = measure(s, w, first);
+	int err = measure(rc, s, w, first);
 
 	while (!err && s->target - s->low_pos > range_seek_slack(w->cnt)) {
 		if (span_ms(s) <= 1)
-			return split_tie(s, w);
-		err = narrow(s, w);
+			return split_tie(rc, s, w);
+		err = narrow(rc, s, w);
 	}
 	return err;
 }
 
-int range_seek(struct range_seek **state, struct range_walk *w, const int64_t *first,
-	       uint64_t target)
+int range_seek(struct read_ctx *rc, struct range_seek **state, struct range_walk *w,
+	       const int64_t *first, uint64_t target)
 {
 	struct range_seek *s = *state;
 	int err;
@@ -183,7 +185,7 @@ int range_seek(struct range_seek **state, struct range_walk *w, const int64_t *f
 		s->time_ms[HIGH] = INT64_MAX;
 		s->step_ms = UINT64_MAX;
 	}
-	err = search(s, w, first);
+	err = search(rc, s, w, first);
 	/* The low cut is valid at every step. After corruption, the walk returns the records from
 	 * there on, and fails only if it gets to the corrupt ones. */
 	if (err && err != -EIO)

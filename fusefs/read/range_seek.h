@@ -39,7 +39,7 @@ bool range_seek_is_possible(const struct range_walk *w, const int64_t *first);
  * -EAGAIN, which mean the same as for range_walk_next(), another call with the same target
  * continues.
  */
-MUST_CHECK int range_seek(struct range_seek **state, struct range_walk *w, const int64_t *first,
-			  uint64_t target);
+MUST_CHECK int range_seek(struct read_ctx *rc, struct range_seek **state, struct range_walk *w,
+			  const int64_t *first, uint64_t target);
 
 #endif

@@ -30,7 +30,7 @@ static int get_versions(struct fs *fs, const struct handle *h, struct range_key 
 	return be_value_fingerprint(fs->host, &h->renderer->who, &ret->schemas);
 }
 
-int range_find_ends(struct fs *fs, struct handle *h)
+int range_find_ends(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct range *r = h->range;
 	bool is_stale = false;
@@ -38,7 +38,7 @@ int range_find_ends(struct fs *fs, struct handle *h)
 
 	if (r->s.phase != RANGE_NEW || r->s.has_size || h->frontier)
 		return 0;
-	err = h->ops->range->get_ends(h, r->first, r->stop, &is_stale);
+	err = h->ops->range->get_ends(rc, h, r->first, r->stop, &is_stale);
 	if (!err)
 		err = get_versions(fs, h, &r->key);
 	if (err)
@@ -67,12 +67,12 @@ static void seek_first(struct range *r)
 	range_walk_seek(&r->walk, NULL);
 }
 
-static int begin(struct fs *fs, struct handle *h)
+static int begin(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct range *r = h->range;
 	struct range_walk *w = &r->walk;
 	int64_t work_left = w->work_left;
-	int err = range_find_ends(fs, h);
+	int err = range_find_ends(rc, fs, h);
 
 	if (err)
 		return err;
@@ -94,7 +94,7 @@ static int begin(struct fs *fs, struct handle *h)
 	return 0;
 }
 
-static int measure_partition(struct handle *h, uint32_t idx)
+static int measure_partition(struct read_ctx *rc, struct handle *h, uint32_t idx)
 {
 	struct range *r = h->range;
 	struct be_partition *part = range_part(h, idx);
@@ -104,12 +104,12 @@ static int measure_partition(struct handle *h, uint32_t idx)
 
 	if (!cnt || h->key)
 		return 0;
-	err = range_pos_of(part, first, &from);
+	err = range_pos_of(rc, part, first, &from);
 	if (!err)
-		err = range_pos_of(part, r->stop[idx], &to);
+		err = range_pos_of(rc, part, r->stop[idx], &to);
 	/* The topic may have been compacted under an earlier configuration. */
 	if (!err && !r->may_have_gaps)
-		err = part_back_offsets(part, r->stop[idx], cnt, &first, &found);
+		err = part_back_offsets(rc, part, r->stop[idx], cnt, &first, &found);
 	if (err)
 		return err;
 	r->may_have_gaps |= first != r->first[idx] || found != cnt;
@@ -187,7 +187,7 @@ static int begin_index(struct fs *fs, struct handle *h)
 	return err;
 }
 
-static int measure(struct fs *fs, struct handle *h)
+static int measure(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct range *r = h->range;
 
@@ -195,7 +195,8 @@ static int measure(struct fs *fs, struct handle *h)
 	if (r->s.has_size && r->s.is_dense)
 		return begin_index(fs, h);
 	for (; h->view.format == VIEW_LINES && r->measured < r->s.part_cnt; r->measured++) {
-		int err = r->walk.work_left > 0 ? measure_partition(h, r->measured) : -EINPROGRESS;
+		int err = r->walk.work_left > 0 ? measure_partition(rc, h, r->measured)
+						: -EINPROGRESS;
 
 		if (err)
 			return err;
@@ -207,9 +208,9 @@ static int measure(struct fs *fs, struct handle *h)
 	return begin_index(fs, h);
 }
 
-static int adopt(struct range *r)
+static int adopt(struct read_ctx *rc, struct range *r)
 {
-	int err = range_walk_peek(&r->walk);
+	int err = range_walk_peek(rc, &r->walk);
 
 	if (err)
 		return err;
@@ -221,7 +222,8 @@ static int adopt(struct range *r)
 
 /* Checking that values are valid JSON takes a third of the time. It need not be repeated between
  * two marks if all values passed, because the hash at the second mark detects any change. */
-static int walk_jsonl(struct range *r, struct jsonl_writer *writer, bool *ret_is_end)
+static int walk_jsonl(struct read_ctx *rc, struct range *r, struct jsonl_writer *writer,
+		      bool *ret_is_end)
 {
 	const struct range_mark *from = range_index_find(&r->index, r->walk.at->pos);
 	const struct range_mark *to = range_index_next(&r->index, from);
@@ -229,13 +231,13 @@ static int walk_jsonl(struct range *r, struct jsonl_writer *writer, bool *ret_is
 	int err;
 
 	writer->skips_scan = to && to->irregular_cnt == from->irregular_cnt;
-	err = range_walk_next(&r->walk, ret_is_end);
+	err = range_walk_next(rc, &r->walk, ret_is_end);
 	writer->skips_scan = false;
 	r->walk.at->irregular_cnt += writer->irregular_cnt - before;
 	return err;
 }
 
-int range_next_piece(struct range *r, bool *ret_is_end)
+int range_next_piece(struct read_ctx *rc, struct range *r, bool *ret_is_end)
 {
 	struct renderer *renderer = r->walk.h->renderer;
 	const struct range_mark *at = r->walk.at, *m;
@@ -244,8 +246,8 @@ int range_next_piece(struct range *r, bool *ret_is_end)
 
 	r->walk.is_dense = r->s.is_dense;
 	r->walk.is_counted = r->s.phase == RANGE_SIZED && start >= r->counted_pos;
-	err = renderer ? walk_jsonl(r, &renderer->writer, ret_is_end)
-		       : range_walk_next(&r->walk, ret_is_end);
+	err = renderer ? walk_jsonl(rc, r, &renderer->writer, ret_is_end)
+		       : range_walk_next(rc, &r->walk, ret_is_end);
 	if (err)
 		return err;
 	if (r->walk.is_counted)
@@ -273,7 +275,7 @@ void range_share_index(struct fs *fs, const struct range *r)
 		range_cache_put(&fs->ranges, &r->key, &r->index, r->stop);
 }
 
-int range_approach(struct range *r, uint64_t off)
+int range_approach(struct read_ctx *rc, struct range *r, uint64_t off)
 {
 	const uint64_t last = range_index_last(&r->index)->pos;
 	const bool is_before = off < range_index_at(&r->index, 0)->pos;
@@ -292,7 +294,7 @@ int range_approach(struct range *r, uint64_t off)
 		return restart_index(r);
 	}
 	/* A program that reads backwards gets an index that is twice as long each time. */
-	err = range_seek(&r->seek, &r->walk, r->first,
+	err = range_seek(rc, &r->seek, &r->walk, r->first,
 			 is_before ? off - MIN(off, MIN(last - off, (uint64_t)BACK_BYTES_MAX))
 				   : off);
 	r->seek_work += (uint64_t)(work_left - r->walk.work_left);
@@ -319,7 +321,7 @@ static void keep_piece(struct handle *h)
 		buf_put(&r->text, piece->data, piece->len);
 }
 
-static int render_rest(struct handle *h)
+static int render_rest(struct read_ctx *rc, struct handle *h)
 {
 	struct range *r = h->range;
 	bool is_end;
@@ -332,7 +334,7 @@ static int render_rest(struct handle *h)
 
 		if (r->index.is_complete)
 			return 0;
-		err = range_next_piece(r, &is_end);
+		err = range_next_piece(rc, r, &is_end);
 		if (err) {
 			r->must_seek = err != -EINPROGRESS && err != -EAGAIN;
 			return err;
@@ -342,10 +344,10 @@ static int render_rest(struct handle *h)
 	}
 }
 
-static int finish(struct fs *fs, struct handle *h)
+static int finish(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct range *r = h->range;
-	int err = r->s.is_dense ? 0 : render_rest(h);
+	int err = r->s.is_dense ? 0 : render_rest(rc, h);
 
 	if (err)
 		return err;
@@ -365,7 +367,7 @@ static int finish(struct fs *fs, struct handle *h)
 	return 0;
 }
 
-static int step(struct fs *fs, struct handle *h)
+static int step(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct range *r = h->range;
 
@@ -375,13 +377,13 @@ static int step(struct fs *fs, struct handle *h)
 		return -EFBIG;
 	switch ((enum range_phase)r->s.phase) {
 	case RANGE_NEW:
-		return begin(fs, h);
+		return begin(rc, fs, h);
 	case RANGE_MEASURING:
-		return measure(fs, h);
+		return measure(rc, fs, h);
 	case RANGE_ADOPTING:
-		return adopt(r);
+		return adopt(rc, r);
 	case RANGE_SIZING:
-		return finish(fs, h);
+		return finish(rc, fs, h);
 	case RANGE_SIZED:
 	case RANGE_SEQUENTIAL:
 		break;
@@ -419,7 +421,7 @@ static bool has_start_moved(const struct handle *h)
 	return false;
 }
 
-int range_compute_size(struct fs *fs, struct handle *h)
+int range_compute_size(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct range *r = h->range;
 	int err = 0;
@@ -427,7 +429,7 @@ int range_compute_size(struct fs *fs, struct handle *h)
 	if (r->s.phase >= RANGE_SIZED)
 		return 0;
 	while (!err && r->s.phase < RANGE_SIZED) {
-		err = step(fs, h);
+		err = step(rc, fs, h);
 		/* Retention has moved the start. Nothing was returned yet, so start again there. */
 		if (err == -ESTALE && r->s.phase != RANGE_NEW && !r->s.has_size && !h->frontier &&
 		    has_start_moved(h)) {

@@ -8,12 +8,12 @@
 
 #define NONE UINT32_MAX
 
-int range_pos_of(struct be_partition *part, int64_t offset, uint64_t *ret)
+int range_pos_of(struct read_ctx *rc, struct be_partition *part, int64_t offset, uint64_t *ret)
 {
 	const struct part_view *v = part_view(part);
 
 	if (offset != v->start && offset != v->end)
-		return part_pos_of(part, offset, ret);
+		return part_pos_of(rc, part, offset, ret);
 	*ret = offset == v->end ? v->end_pos : v->start_pos;
 	return 0;
 }
@@ -66,7 +66,8 @@ static bool may_be_compacted(const struct be_partition *part, const struct batch
 
 /* Finds the batch with a partition's next record, and moves its offset past any gap. Returns
  * -ENODATA at the partition's end. */
-static int next_batch(struct range_walk *w, uint32_t idx, const struct batch **ret)
+static int next_batch(struct read_ctx *rc, struct range_walk *w, uint32_t idx,
+		      const struct batch **ret)
 {
 	struct be_partition *part = range_part(w->h, idx);
 	const int64_t stop = w->stop[idx];
@@ -79,11 +80,11 @@ static int next_batch(struct range_walk *w, uint32_t idx, const struct batch **r
 	if (*next < stop && *next < part_view(part)->start)
 		return -ESTALE;
 	if (*next < stop && w->is_outside && !w->h->key)
-		r = part_find_time(part, &w->span, true, *next, stop, work + (uint64_t)w->work_left,
-				   next);
+		r = part_find_time(rc, part, &w->span, true, *next, stop,
+				   work + (uint64_t)w->work_left, next);
 	if (!r) {
 		w->is_outside = false;
-		r = *next < stop ? feed_batch(w->h, part, *next, ret) : -ENODATA;
+		r = *next < stop ? feed_batch(rc, w->h, part, *next, ret) : -ENODATA;
 	}
 	w->work_left -=
 		(w->h->key ? KEY_LOOKUP_WORK : 1) + (int64_t)(MAX(part_work(part), work) - work);
@@ -115,11 +116,11 @@ static const struct record *next_record(struct range_walk *w, uint32_t idx, cons
 	return NULL;
 }
 
-int range_walk_peek(struct range_walk *w)
+int range_walk_peek(struct read_ctx *rc, struct range_walk *w)
 {
 	while (w->peeked < w->cnt) {
 		const struct batch *b;
-		int r = next_batch(w, w->peeked, &b);
+		int r = next_batch(rc, w, w->peeked, &b);
 
 		if (r == -ENODATA)
 			w->head_ts_ms[w->peeked++] = INT64_MAX;
@@ -178,16 +179,16 @@ static void render_run(struct range_walk *w, const struct batch *b)
 	}
 }
 
-int range_walk_next(struct range_walk *w, bool *ret_is_end)
+int range_walk_next(struct read_ctx *rc, struct range_walk *w, bool *ret_is_end)
 {
-	int r = range_walk_peek(w);
+	int r = range_walk_peek(rc, w);
 
 	while (!r && w->piece.len < RANGE_PIECE_BYTES && (w->current != NONE || w->heap.cnt)) {
 		const struct batch *b;
 
 		if (w->current == NONE)
 			w->current = merge_pop(&w->heap);
-		r = next_batch(w, w->current, &b);
+		r = next_batch(rc, w, w->current, &b);
 		if (r == -ENODATA) {
 			w->current = NONE;
 			r = 0;

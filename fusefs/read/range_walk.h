@@ -45,7 +45,8 @@ static inline struct be_partition *range_part(const struct handle *h, uint32_t i
 }
 
 /* Like part_pos_of(), but avoids a request to another broker for the usual ends. */
-MUST_CHECK int range_pos_of(struct be_partition *part, int64_t offset, uint64_t *ret);
+MUST_CHECK int range_pos_of(struct read_ctx *rc, struct be_partition *part, int64_t offset,
+			    uint64_t *ret);
 
 /* The caller has set the fields up to is_counted, and zeroed the others. Fails with -ENOMEM. */
 MUST_CHECK int range_walk_init(struct range_walk *w);
@@ -59,8 +60,8 @@ void range_walk_seek(struct range_walk *w, const struct range_mark *m);
  * record, and with RANGE_CHANGED, -EIO or -ENOMEM. Seek before you continue after a failure.
  */
 /* Fills in head_ts_ms. */
-MUST_CHECK int range_walk_peek(struct range_walk *w);
+MUST_CHECK int range_walk_peek(struct read_ctx *rc, struct range_walk *w);
 /* Completes w->piece and advances w->at past it. The caller must empty the piece. */
-MUST_CHECK int range_walk_next(struct range_walk *w, bool *ret_is_end);
+MUST_CHECK int range_walk_next(struct read_ctx *rc, struct range_walk *w, bool *ret_is_end);
 
 #endif

@@ -134,8 +134,9 @@ static const struct {
 	{ NODE_BACKUP, BE_TEXT_BACKUP },
 };
 
-static int fill_all(struct fs *fs, const struct where *w, const struct be_caller *c,
-		    struct buf *out, uint64_t *ret_seq, struct be_why *why)
+static int fill_all(struct read_ctx *rc, struct fs *fs, const struct where *w,
+		    const struct be_caller *c, struct buf *out, uint64_t *ret_seq,
+		    struct be_why *why)
 {
 	/* Metrics tell what groups have committed, too. */
 	if (w->group || w->kind == NODE_METRICS)
@@ -143,7 +144,7 @@ static int fill_all(struct fs *fs, const struct where *w, const struct be_caller
 	if (w->transaction)
 		return transaction_file_text(fs, w, out);
 	if (w->group)
-		return group_fill(fs, w, c, out, why);
+		return group_fill(rc, fs, w, c, out, why);
 	switch (w->kind) {
 	case NODE_README:
 		buf_put_str(out, text_readme);
@@ -168,15 +169,15 @@ static int fill_all(struct fs *fs, const struct where *w, const struct be_caller
 	}
 	for (unsigned i = 0; i < ARRAY_CNT(broker_texts); i++) {
 		if (broker_texts[i].kind == w->kind)
-			return be_text(fs->host, broker_texts[i].text, w->topic, out);
+			return be_text(rc, fs->host, broker_texts[i].text, w->topic, out);
 	}
 	return -EINVAL;
 }
 
-static int fill(struct fs *fs, const struct where *w, const struct be_caller *c, struct buf *out,
-		uint64_t *ret_seq, struct be_why *why)
+static int fill(struct read_ctx *rc, struct fs *fs, const struct where *w,
+		const struct be_caller *c, struct buf *out, uint64_t *ret_seq, struct be_why *why)
 {
-	return fill_all(fs, w, c, out, ret_seq, why) ?: fs->filter_text(fs, c, w, out);
+	return fill_all(rc, fs, w, c, out, ret_seq, why) ?: fs->filter_text(fs, c, w, out);
 }
 
 static struct text *text_new(struct handle *h)
@@ -186,8 +187,8 @@ static struct text *text_new(struct handle *h)
 	return h->priv;
 }
 
-int text_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-	      struct be_why *why)
+int text_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+	      struct be_caller *c, struct be_why *why)
 {
 	struct text *t = text_new(h);
 
@@ -200,7 +201,7 @@ int text_open(struct fs *fs, struct handle *h, const struct where *w, struct be_
 	h->mode = READ_TEXT;
 	if (h->kind == NODE_ERRORS)
 		t->kept.seq = errors_oldest(fs->errors);
-	return fill(fs, w, c, &t->buf, &t->errors_seq, why);
+	return fill(rc, fs, w, c, &t->buf, &t->errors_seq, why);
 }
 
 void text_put(struct fs *fs, const struct handle *h)
@@ -275,7 +276,7 @@ static bool make_due(struct file_read *rd)
 	if (h->kind == NODE_MEMBER)
 		c.tgid = handle_tgid(h, c.pid);
 	buf_reset(&t->buf);
-	r = fill(rd->fs, &w, &c, &t->buf, &t->errors_seq, &why);
+	r = fill(rd->read, rd->fs, &w, &c, &t->buf, &t->errors_seq, &why);
 	if (r == -EAGAIN)
 		fs_redo(rd->req);
 	else if (r)
@@ -327,7 +328,7 @@ static int errors_more(struct fs *fs, struct handle *h)
 	}
 	t->kept.pos = text_end(h);
 	t->kept.seq = t->errors_seq;
-	return fill(fs, &w, &c, &t->buf, &t->errors_seq, NULL);
+	return fill(READ_NOW, fs, &w, &c, &t->buf, &t->errors_seq, NULL);
 }
 
 void text_read(struct file_read *rd)
@@ -374,7 +375,7 @@ static uint64_t access_len(struct fs *fs, unsigned table)
 	return fs->access_sizes[table].len;
 }
 
-uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
+uint64_t text_len(struct read_ctx *rc, struct fs *fs, const struct where *w, uint32_t uid)
 {
 	struct be_caller c = { .uid = uid };
 	uint64_t len, seq = 0;
@@ -389,7 +390,7 @@ uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid)
 	    node_is_link_file(w->kind))
 		return 0;
 	buf_init(&text);
-	len = fill(fs, w, &c, &text, &seq, NULL) ? 0 : text.len;
+	len = fill(rc, fs, w, &c, &text, &seq, NULL) ? 0 : text.len;
 	buf_fini(&text);
 	return len;
 }

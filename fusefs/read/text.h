@@ -24,13 +24,13 @@ struct text {
 };
 
 /* The length that stat shows. */
-uint64_t text_len(struct fs *fs, const struct where *w, uint32_t uid);
+uint64_t text_len(struct read_ctx *rc, struct fs *fs, const struct where *w, uint32_t uid);
 /* Whether it is a table of users, ACLs or quotas that text_len() would have to print. */
 bool text_len_is_outdated(const struct fs *fs, enum node_kind kind);
 
 /* As in struct file_ops. */
-MUST_CHECK int text_open(struct fs *fs, struct handle *h, const struct where *w,
-			 struct be_caller *c, struct be_why *why);
+MUST_CHECK int text_open(struct read_ctx *rc, struct fs *fs, struct handle *h,
+			 const struct where *w, struct be_caller *c, struct be_why *why);
 MUST_CHECK int text_resume(struct fs *fs, struct handle *h, const struct saved_file *saved);
 void text_put(struct fs *fs, const struct handle *h);
 void text_read(struct file_read *rd);

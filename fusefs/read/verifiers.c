@@ -13,8 +13,8 @@ struct verifiers_handle {
 	bool is_complete;
 };
 
-static int open_file(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		     struct be_why *why)
+static int open_file(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		     struct be_caller *c, struct be_why *why)
 {
 	struct verifiers_handle *f;
 

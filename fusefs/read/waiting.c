@@ -53,7 +53,7 @@ bool consume_fail_offline(struct file_read *rd)
 	return true;
 }
 
-int consume_check_end(const struct handle *h, struct be_why *why)
+int consume_check_end(struct read_ctx *rc, const struct handle *h, struct be_why *why)
 {
 	const struct position *to = &h->view.to;
 	uint32_t cnt = h->part ? 1 : h->topic->part_cnt;
@@ -62,7 +62,7 @@ int consume_check_end(const struct handle *h, struct be_why *why)
 		struct be_partition *p = h->part ?: h->topic->parts[i];
 		const bool is_within =
 			to->kind == POSITION_OFFSET && to->value <= part_view(p)->end;
-		const int r = is_within ? 0 : part_require_end(p, why);
+		const int r = is_within ? 0 : part_require_end(rc, p, why);
 
 		if (r)
 			return r;
@@ -126,7 +126,7 @@ static struct parked *park_read(const struct file_read *rd, enum park_kind kind)
 
 /* Returns 0 if the ends of the stream's partitions are up to date, -EAGAIN while another broker is
  * asked, or -EHOSTUNREACH with why. */
-static int check_ends(struct handle *h, struct be_why *why)
+static int check_ends(struct read_ctx *rc, struct handle *h, struct be_why *why)
 {
 	uint32_t cnt = h->part ? 1 : h->topic->part_cnt;
 	int r = 0;
@@ -134,7 +134,7 @@ static int check_ends(struct handle *h, struct be_why *why)
 	for (uint32_t i = 0; i < cnt; i++) {
 		struct be_partition *part = h->part ?: h->topic->parts[i];
 		enum part_state state = part_state(part);
-		int err = state == PART_ONLINE ? part_open(part, why) : -EHOSTUNREACH;
+		int err = state == PART_ONLINE ? part_open(rc, part, why) : -EHOSTUNREACH;
 
 		if (err == -EAGAIN) {
 			r = err;
@@ -161,7 +161,7 @@ static void wait_or_end(struct file_read *rd)
 	rd->flags &= ~(unsigned)O_NONBLOCK;
 	if (!rd->h->options.wait_ms)
 		rd->flags |= READ_HAS_WAITED;
-	r = rd->flags & READ_HAS_WAITED ? check_ends(rd->h, &why) : -ENOMSG;
+	r = rd->flags & READ_HAS_WAITED ? check_ends(rd->read, rd->h, &why) : -ENOMSG;
 	if (!r)
 		consume_reply_end(rd);
 	else if (r == -EAGAIN)
@@ -253,8 +253,7 @@ void consume_warm(struct file_read *rd)
 		unpark(rd->fs, p);
 	if (!p || !p->req)
 		return;
-	p->since = parts_since(rd->fs->parts);
-	r = part_fetch(rd->fs->parts, &p->done);
+	r = part_fetch(rd->read, rd->fs->parts, &p->done);
 	if (r == -EINPROGRESS)
 		return;
 	p->tries = DISK_MISSES_MAX;
@@ -285,7 +284,7 @@ void consume_queue(struct file_read *rd)
 static bool open_again(struct file_read *rd)
 {
 	struct be_why why = { 0 };
-	int r = rd->h->ops->reopen(rd->h, &why);
+	int r = rd->h->ops->reopen(rd->read, rd->h, &why);
 
 	if (r == -EAGAIN)
 		consume_warm(rd);
@@ -300,7 +299,6 @@ void consume_read(struct file_read *rd)
 {
 	struct handle *h = rd->h;
 	const uint64_t fh = h->fh;
-	bool was; /* saved because one read may wake another */
 	struct be_why why;
 
 	rd->fs->reads++;
@@ -329,8 +327,7 @@ void consume_read(struct file_read *rd)
 	}
 	if (h->is_resumed && !open_again(rd))
 		return;
-	was = part_may_block(rd->fs->parts, rd->p && rd->p->tries >= DISK_MISSES_MAX);
+	rd->read->may_block = rd->p && rd->p->tries >= DISK_MISSES_MAX;
 	(h->range ? h->ops->try_read_range : h->ops->try_read)(rd);
-	part_may_block(rd->fs->parts, was);
 	file_memory_update(rd->fs, fh);
 }

@@ -32,7 +32,7 @@ void consume_reply_end(struct file_read *rd);
  * partitions, and an offline one must not delay the others. */
 bool consume_fail_offline(struct file_read *rd);
 /* Fails like part_check_end() if the ends that the file depends on might be too low. */
-MUST_CHECK int consume_check_end(const struct handle *h, struct be_why *why);
+MUST_CHECK int consume_check_end(struct read_ctx *rc, const struct handle *h, struct be_why *why);
 /* ESTALE, and why: retention removed what was asked for, or the log ends before it. */
 void consume_fail_stale(struct file_read *rd);
 /* Where the asked offset lies behind the end of the log, remembers that. */

@@ -55,13 +55,14 @@ void window_close(struct fs *fs, struct handle *h)
 }
 
 /* Timestamp of the record at off; -ENODATA at the end. */
-static int record_time(struct be_partition *part, int64_t off, int64_t *ret_ts, int64_t *ret_off)
+static int record_time(struct read_ctx *rc, struct be_partition *part, int64_t off, int64_t *ret_ts,
+		       int64_t *ret_off)
 {
 	const struct batch *b;
 	int64_t i;
 	int r;
 
-	r = part_batch(part, off, &b);
+	r = part_batch(rc, part, off, &b);
 	if (r)
 		return r;
 	i = MAX(off - b->head.base_offset, 0);
@@ -71,18 +72,19 @@ static int record_time(struct be_partition *part, int64_t off, int64_t *ret_ts, 
 }
 
 /* The last record before off that is there; -ENODATA: there is none. */
-static int record_before(struct be_partition *part, int64_t off, int64_t *ret_off)
+static int record_before(struct read_ctx *rc, struct be_partition *part, int64_t off,
+			 int64_t *ret_off)
 {
 	const struct batch *b;
 	int64_t cnt;
-	int r = off > part_view(part)->start ? part_batch(part, off - 1, &b) : -ENODATA;
+	int r = off > part_view(part)->start ? part_batch(rc, part, off - 1, &b) : -ENODATA;
 
 	/* The caller needs that batch anyway, whereas part_back() would ask another broker about
 	 * each record of a remote partition. */
 	*ret_off = off - 1;
 	if (r == -EAGAIN || (!r && b->head.base_offset < off))
 		return r;
-	r = part_back(part, off, 1, ret_off, &cnt);
+	r = part_back(rc, part, off, 1, ret_off, &cnt);
 	return r || cnt ? r : -ENODATA;
 }
 
@@ -104,14 +106,15 @@ static bool is_tired(const struct handle *h)
 }
 
 /* Steps back over the records of one batch that are not before min_ts_ms, at most n of them. */
-static int feed_back(struct feed *f, int64_t n, int64_t min_ts_ms, int64_t *ret_cnt)
+static int feed_back(struct read_ctx *rc, struct feed *f, int64_t n, int64_t min_ts_ms,
+		     int64_t *ret_cnt)
 {
 	const struct batch *b;
 	int64_t i, first, start;
-	int r = record_before(f->part, f->back, &start);
+	int r = record_before(rc, f->part, f->back, &start);
 
 	if (!r)
-		r = part_batch(f->part, start++, &b);
+		r = part_batch(rc, f->part, start++, &b);
 	if (r)
 		return r;
 	first = MAX(b->head.base_offset, part_view(f->part)->start);
@@ -126,7 +129,7 @@ static int feed_back(struct feed *f, int64_t n, int64_t min_ts_ms, int64_t *ret_
 }
 
 /* Adds a feed to the heap if it has a record before `back`. Complements reverse the order. */
-static int queue_backward(struct handle *h, uint32_t idx)
+static int queue_backward(struct read_ctx *rc, struct handle *h, uint32_t idx)
 {
 	struct window *w = window_of(h);
 	struct feed *f = &w->feeds[idx];
@@ -136,13 +139,13 @@ static int queue_backward(struct handle *h, uint32_t idx)
 	if (f->back <= part_view(f->part)->start)
 		return 0;
 	if (!f->has_ts) {
-		r = is_tired(h) ? -EINPROGRESS : record_before(f->part, f->back, &off);
+		r = is_tired(h) ? -EINPROGRESS : record_before(rc, f->part, f->back, &off);
 		if (r == -ENODATA) {
 			f->back = part_view(f->part)->start;
 			return 0;
 		}
 		if (!r)
-			r = record_time(f->part, off, &f->ts_ms, &off);
+			r = record_time(rc, f->part, off, &f->ts_ms, &off);
 		if (r)
 			return r;
 		f->has_ts = true;
@@ -156,18 +159,18 @@ static int queue_backward(struct handle *h, uint32_t idx)
  * `back`. Of equal times the higher partition goes back first. -EINPROGRESS where it takes longer;
  * it is called again then.
  */
-static int feeds_last_n(struct handle *h, int64_t *n)
+static int feeds_last_n(struct read_ctx *rc, struct handle *h, int64_t *n)
 {
 	struct window *w = window_of(h);
 	const struct merge *m = &w->heap;
 	int r;
 
 	if (h->key)
-		return key_feed_back(h, n);
+		return key_feed_back(rc, h, n);
 	r = merge_start(&w->heap, w->feed_cnt);
 	w->work += w->feed_cnt / 16;
 	for (uint32_t i = 0; !r && *n > 0 && i < w->feed_cnt; i++)
-		r = queue_backward(h, i);
+		r = queue_backward(rc, h, i);
 	while (!r && *n > 0 && m->cnt) {
 		const uint32_t idx = ~merge_pop(&w->heap);
 		const int64_t min_ts_ms =
@@ -175,11 +178,11 @@ static int feeds_last_n(struct handle *h, int64_t *n)
 		int64_t cnt;
 
 		w->work++;
-		r = feed_back(&w->feeds[idx], *n, min_ts_ms, &cnt);
+		r = feed_back(rc, &w->feeds[idx], *n, min_ts_ms, &cnt);
 		if (r)
 			return r;
 		*n -= cnt;
-		r = *n > 0 ? queue_backward(h, idx) : 0;
+		r = *n > 0 ? queue_backward(rc, h, idx) : 0;
 	}
 	if (r)
 		return r;
@@ -221,7 +224,7 @@ static void feed_open(const struct handle *h, struct feed *f)
 }
 
 /* Where one partition's feed begins and ends, where that has to be looked up. */
-static int feed_find(struct handle *h, struct feed *f)
+static int feed_find(struct read_ctx *rc, struct handle *h, struct feed *f)
 {
 	const struct position *to = &h->view.to;
 	struct be_partition *part = f->part;
@@ -230,13 +233,13 @@ static int feed_find(struct handle *h, struct feed *f)
 	int r = 0;
 
 	if (h->is_range && !is_at_hand(h, to) && !consume_is_timed(h, &t)) {
-		r = consume_position(part, to, &stop);
+		r = consume_position(rc, part, to, &stop);
 		if (r)
 			return r;
 		f->stop = MIN(f->end, stop);
 	}
 	if (!is_at_hand(h, &h->from))
-		r = consume_position(part, &h->from, &f->next);
+		r = consume_position(rc, part, &h->from, &f->next);
 	if (r)
 		return r;
 	if (h->from.kind == POSITION_TIME_MS && f->next == part_view(part)->end && !h->is_range)
@@ -250,7 +253,7 @@ static int feed_find(struct handle *h, struct feed *f)
 }
 
 /* -EINPROGRESS where it takes longer; it is called again then. */
-static int feeds_find(struct handle *h)
+static int feeds_find(struct read_ctx *rc, struct handle *h)
 {
 	struct window *w = window_of(h);
 
@@ -261,7 +264,7 @@ static int feeds_find(struct handle *h)
 		if (is_tired(h))
 			return -EINPROGRESS;
 		w->work += FIND_WORK;
-		r = feed_find(h, f);
+		r = feed_find(rc, h, f);
 		if (r)
 			return r;
 	}
@@ -286,19 +289,19 @@ static void find_last_n(struct handle *h)
 
 /* What has to be looked up: in each partition, and what `-N` means for all of them together, first
  * of the range's end, then of its beginning. */
-static int find_ends(struct handle *h)
+static int find_ends(struct read_ctx *rc, struct handle *h)
 {
 	struct window *w = window_of(h);
 	int r;
 
 	if (w->finding == FIND_EACH) {
-		r = feeds_find(h);
+		r = feeds_find(rc, h);
 		if (r)
 			return r;
 		find_last_n(h);
 	}
 	if (w->finding == FIND_STOP) {
-		r = feeds_last_n(h, &w->find_left);
+		r = feeds_last_n(rc, h, &w->find_left);
 		if (r)
 			return r;
 		for (unsigned i = 0; i < w->feed_cnt; i++) {
@@ -309,7 +312,7 @@ static int find_ends(struct handle *h)
 		w->find_left = h->from.value;
 	}
 	if (w->finding == FIND_FROM) {
-		r = feeds_last_n(h, &w->find_left);
+		r = feeds_last_n(rc, h, &w->find_left);
 		if (r)
 			return r;
 		for (unsigned i = 0; i < w->feed_cnt; i++)
@@ -319,10 +322,10 @@ static int find_ends(struct handle *h)
 	return 0;
 }
 
-int window_find_ends(struct handle *h)
+int window_find_ends(struct read_ctx *rc, struct handle *h)
 {
 	work_begin(h);
-	return find_ends(h);
+	return find_ends(rc, h);
 }
 
 static const char *sentence(const struct handle *h, int err)
@@ -348,18 +351,16 @@ static const char *sentence(const struct handle *h, int err)
 }
 
 /* Of one partition all is looked up at once, and what fails there is open's error. */
-static int begin_finding(struct fs *fs, struct handle *h, struct be_why *why)
+static int begin_finding(struct read_ctx *rc, struct fs *fs, struct handle *h, struct be_why *why)
 {
-	bool was;
 	int r;
 
 	if (is_at_hand(h, &h->from) && (!h->is_range || is_at_hand(h, &h->view.to)))
 		find_last_n(h);
 	else
 		window_of(h)->finding = FIND_EACH;
-	was = part_may_block(fs->parts, h->part && !h->key);
-	r = window_find_ends(h);
-	part_may_block(fs->parts, was);
+	rc->may_block = h->part && !h->key;
+	r = window_find_ends(rc, h);
 	if (r == -EINPROGRESS || (r == -EAGAIN && (!h->part || h->key)))
 		return 0; /* reads go on with it */
 	if (r)
@@ -367,7 +368,7 @@ static int begin_finding(struct fs *fs, struct handle *h, struct be_why *why)
 	return r;
 }
 
-int window_open(struct fs *fs, struct handle *h, struct be_why *why)
+int window_open(struct read_ctx *rc, struct fs *fs, struct handle *h, struct be_why *why)
 {
 	uint32_t cnt = h->part ? 1 : h->topic->part_cnt;
 	struct window *w = calloc(1, sizeof(*w));
@@ -384,19 +385,19 @@ int window_open(struct fs *fs, struct handle *h, struct be_why *why)
 		return -ENOMEM;
 	w->feed_cnt = cnt;
 	if (!h->part)
-		r = part_open_all(h->topic);
+		r = part_open_all(rc, h->topic);
 	for (uint32_t i = 0; !r && i < cnt; i++) {
 		struct feed *f = &w->feeds[i];
 
 		f->part = h->part ? h->part : h->topic->parts[i];
-		r = part_open(f->part, why);
+		r = part_open(rc, f->part, why);
 		if (!r)
 			feed_open(h, f);
 	}
-	return r ?: key_feed_watch(fs, h) ?: begin_finding(fs, h, why);
+	return r ?: key_feed_watch(fs, h) ?: begin_finding(rc, fs, h, why);
 }
 
-int window_add_feeds(struct handle *h)
+int window_add_feeds(struct read_ctx *rc, struct handle *h)
 {
 	struct window *w = window_of(h);
 	struct feed *feeds;
@@ -405,7 +406,7 @@ int window_add_feeds(struct handle *h)
 
 	if (h->part || w->feed_cnt == h->topic->part_cnt)
 		return 0;
-	r = part_open_all(h->topic);
+	r = part_open_all(rc, h->topic);
 	if (r)
 		return r;
 	feeds = realloc(w->feeds, h->topic->part_cnt * sizeof(*feeds));
@@ -415,7 +416,7 @@ int window_add_feeds(struct handle *h)
 	while (w->feed_cnt < h->topic->part_cnt) {
 		struct be_partition *p = h->topic->parts[w->feed_cnt];
 
-		r = part_open(p, &why);
+		r = part_open(rc, p, &why);
 		if (r)
 			return r;
 		w->feeds[w->feed_cnt++] = (struct feed){ .part = p,
@@ -432,7 +433,8 @@ static bool feed_is_done(const struct feed *f)
 }
 
 /* The next records that lie in a range that ends at a time: [next, run_end), or next is stop. */
-static int feed_run(const struct handle *h, struct feed *f, const struct time_span *t)
+static int feed_run(struct read_ctx *rc, const struct handle *h, struct feed *f,
+		    const struct time_span *t)
 {
 	const struct window *w = window_of(h);
 	struct be_partition *part = f->part;
@@ -440,16 +442,16 @@ static int feed_run(const struct handle *h, struct feed *f, const struct time_sp
 	int r;
 
 	f->has_ts = false;
-	r = part_find_time(part, t, true, f->next, f->stop, work_max, &f->next);
+	r = part_find_time(rc, part, t, true, f->next, f->stop, work_max, &f->next);
 	if (r || f->next == f->stop)
 		return r;
-	r = part_find_time(part, t, false, f->next, f->stop, work_max, &f->run_end);
+	r = part_find_time(rc, part, t, false, f->next, f->stop, work_max, &f->run_end);
 	return r == -EINPROGRESS ? 0 : r;
 }
 
 /* Learns the time of the feed's next record. 0, -ENODATA (nothing at hand), -ESTALE once, others.
  */
-static int feed_peek(struct handle *h, struct feed *f)
+static int feed_peek(struct read_ctx *rc, struct handle *h, struct feed *f)
 {
 	struct be_partition *part = f->part;
 	struct time_span t;
@@ -472,14 +474,14 @@ static int feed_peek(struct handle *h, struct feed *f)
 		return -ESTALE;
 	}
 	if (!h->key && !feed_is_done(f) && consume_is_timed(h, &t) && f->next >= f->run_end) {
-		r = feed_run(h, f, &t);
+		r = feed_run(rc, h, f, &t);
 		if (r)
 			return r;
 	}
 	if (feed_is_done(f) || f->next >= part_view(part)->end)
 		return -ENODATA;
 	if (f->wait_ts_ms >= 0) {
-		r = part_offset_of_time(part, f->wait_ts_ms, &off);
+		r = part_offset_of_time(rc, part, f->wait_ts_ms, &off);
 		if (r)
 			return r;
 		f->next = MAX(f->next, off);
@@ -490,8 +492,8 @@ static int feed_peek(struct handle *h, struct feed *f)
 	if (f->has_ts)
 		return 0;
 	if (h->key)
-		return key_feed_peek(h);
-	r = record_time(part, f->next, &f->ts_ms, &off);
+		return key_feed_peek(rc, h);
+	r = record_time(rc, part, f->next, &f->ts_ms, &off);
 	/* What remains are gaps. */
 	if (r == -ENODATA && h->view.format == VIEW_BATCH && h->part && !h->is_range)
 		return window_put_gap(h, f) ? -ENOMEM : r;
@@ -509,10 +511,10 @@ static int feed_peek(struct handle *h, struct feed *f)
 }
 
 /* Adds a feed to the heap if it has a record at hand. */
-static int queue_forward(struct handle *h, uint32_t idx)
+static int queue_forward(struct read_ctx *rc, struct handle *h, uint32_t idx)
 {
 	struct window *w = window_of(h);
-	const int r = is_tired(h) ? -EINPROGRESS : feed_peek(h, &w->feeds[idx]);
+	const int r = is_tired(h) ? -EINPROGRESS : feed_peek(rc, h, &w->feeds[idx]);
 
 	if (!r)
 		merge_push(&w->heap, (struct merge_head){ w->feeds[idx].ts_ms, idx });
@@ -541,7 +543,8 @@ static bool full(const struct handle *h, size_t want)
  * ahead. 0; in msg one record at a time, and -ENODATA's cousin -ENOMSG where it is empty (and is
  * passed).
  */
-static int render_run(struct handle *h, struct feed *f, int64_t second, size_t want)
+static int render_run(struct read_ctx *rc, struct handle *h, struct feed *f, int64_t second,
+		      size_t want)
 {
 	struct window *w = window_of(h);
 	int64_t i, stop = f->stop >= 0 ? f->stop : INT64_MAX;
@@ -551,7 +554,7 @@ static int render_run(struct handle *h, struct feed *f, int64_t second, size_t w
 
 	if (consume_is_timed(h, &t))
 		stop = f->run_end;
-	r = feed_batch(h, f->part, f->next, &b);
+	r = feed_batch(rc, h, f->part, f->next, &b);
 	/* Compaction has removed it since its time was learnt. */
 	if (r == -ENODATA || (!r && f->next < b->head.base_offset)) {
 		f->has_ts = false;
@@ -592,15 +595,15 @@ static int render_run(struct handle *h, struct feed *f, int64_t second, size_t w
 
 /* Makes at least one and up to about `want` bytes stand ahead. 0, or why nothing does: -EINPROGRESS
  * where it takes longer. */
-static int fill(struct fs *fs, struct handle *h, size_t want)
+static int fill(struct read_ctx *rc, struct fs *fs, struct handle *h, size_t want)
 {
 	struct window *w = window_of(h);
 	const struct merge *m = &w->heap;
-	int r = (h->is_range ? 0 : window_add_feeds(h)) ?: merge_start(&w->heap, w->feed_cnt);
+	int r = (h->is_range ? 0 : window_add_feeds(rc, h)) ?: merge_start(&w->heap, w->feed_cnt);
 
 	w->work += w->feed_cnt / 16;
 	for (uint32_t i = 0; !r && !full(h, want) && i < w->feed_cnt; i++)
-		r = queue_forward(h, i);
+		r = queue_forward(rc, h, i);
 	while (!r && !full(h, want)) {
 		uint32_t idx;
 
@@ -610,11 +613,11 @@ static int fill(struct fs *fs, struct handle *h, size_t want)
 		}
 		idx = merge_pop(&w->heap);
 		w->work++;
-		r = render_run(h, &w->feeds[idx],
+		r = render_run(rc, h, &w->feeds[idx],
 			       m->cnt ? m->v[0].ts_ms - (m->v[0].idx < idx) : INT64_MAX, want);
 		if (r || full(h, want) || h->view.format == VIEW_MSG)
 			break;
-		r = queue_forward(h, idx);
+		r = queue_forward(rc, h, idx);
 	}
 	wire_end(&w->wire);
 	if (w->text.err) {
@@ -624,10 +627,10 @@ static int fill(struct fs *fs, struct handle *h, size_t want)
 	return full(h, 1) ? 0 : r;
 }
 
-int window_fill(struct fs *fs, struct handle *h, size_t want)
+int window_fill(struct read_ctx *rc, struct fs *fs, struct handle *h, size_t want)
 {
 	work_begin(h);
-	return fill(fs, h, want);
+	return fill(rc, fs, h, want);
 }
 
 /* Forgets what lies more than a window behind. */
@@ -665,7 +668,8 @@ static int msg_len(const struct handle *h, uint64_t off, size_t *ret_len)
 }
 
 /* The answer's bytes, or the errno. */
-static int select_bytes(struct fs *fs, struct handle *h, size_t size, uint64_t off, size_t *ret_len)
+static int select_bytes(struct read_ctx *rc, struct fs *fs, struct handle *h, size_t size,
+			uint64_t off, size_t *ret_len)
 {
 	struct window *w = window_of(h);
 	bool whole = h->view.format == VIEW_MSG || h->view.format == VIEW_BATCH;
@@ -675,9 +679,9 @@ static int select_bytes(struct fs *fs, struct handle *h, size_t size, uint64_t o
 	if (off < w->text_start || off > h->frontier)
 		return -ESPIPE;
 	if (off == h->frontier && off == end) {
-		r = find_ends(h);
+		r = find_ends(rc, h);
 		if (!r)
-			r = fill(fs, h, whole ? size : MAX(size, AHEAD_BYTES));
+			r = fill(rc, fs, h, whole ? size : MAX(size, AHEAD_BYTES));
 		if (r == -ENOMSG)
 			return -ENODATA;
 		if (r)
@@ -703,7 +707,7 @@ void window_read(struct file_read *rd)
 
 	rd->size = MIN(rd->size, (size_t)STREAM_ANSWER_MAX);
 	work_begin(h);
-	r = select_bytes(rd->fs, h, rd->size, rd->off, &len);
+	r = select_bytes(rd->read, rd->fs, h, rd->size, rd->off, &len);
 	if (w->text_start + w->text.len != end)
 		window_put(rd->fs, h);
 	if (r == -ENOMSG && !window_is_drained(h)) {
@@ -755,12 +759,12 @@ static bool has_feed(const struct handle *h, struct feed *f)
 		(f->wait_ts_ms < 0 || part_view(part)->max_ts_ms >= f->wait_ts_ms));
 }
 
-bool window_ready(struct fs *fs, struct handle *h)
+bool window_ready(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct window *w = window_of(h);
 
 	if (h->key)
-		return key_feed_poll(fs, h);
+		return key_feed_poll(rc, fs, h);
 	if (h->frontier < w->text_start + w->text.len || h->is_range)
 		return true;
 	for (unsigned i = 0; i < w->feed_cnt; i++) {

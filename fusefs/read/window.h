@@ -52,15 +52,16 @@ static inline struct window *window_of(const struct handle *h)
 	return h->priv;
 }
 
-MUST_CHECK int window_open(struct fs *fs, struct handle *h, struct be_why *why);
+MUST_CHECK int window_open(struct read_ctx *rc, struct fs *fs, struct handle *h,
+			   struct be_why *why);
 void window_read(struct file_read *rd);
 /* Continues the search for the start and the end. Returns 0, -EINPROGRESS, -EAGAIN or an error. */
-MUST_CHECK int window_find_ends(struct handle *h);
+MUST_CHECK int window_find_ends(struct read_ctx *rc, struct handle *h);
 /* Adds the partitions that the topic of `all` has gained. They are read from their start. */
-MUST_CHECK int window_add_feeds(struct handle *h);
+MUST_CHECK int window_add_feeds(struct read_ctx *rc, struct handle *h);
 /* Renders up to about `want` unread bytes. Fails only if there are none: -ENODATA at the end. */
-MUST_CHECK int window_fill(struct fs *fs, struct handle *h, size_t want);
-bool window_ready(struct fs *fs, struct handle *h);
+MUST_CHECK int window_fill(struct read_ctx *rc, struct fs *fs, struct handle *h, size_t want);
+bool window_ready(struct read_ctx *rc, struct fs *fs, struct handle *h);
 /* Batch format: adds a record to the last Kafka batch in the window, or starts a new batch. Returns
  * false if more than `want` bytes would be unread, or if out of memory. */
 bool window_put_wire(struct handle *h, const struct feed *f, int32_t epoch, const struct record *r,
@@ -76,7 +77,7 @@ extern const struct range_reader window_range_reader;
 bool window_is_drained(const struct handle *h);
 /* Moves the end of a range to the ends of its logs, and renders the first new records. Returns 0,
  * -EINPROGRESS, -EAGAIN, or the error that the next read will get. */
-MUST_CHECK int window_extend(struct fs *fs, struct handle *h);
+MUST_CHECK int window_extend(struct read_ctx *rc, struct fs *fs, struct handle *h);
 
 /* window_restart.c */
 /* Saves the unread text and each partition's next offset for the next process. */

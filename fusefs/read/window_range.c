@@ -4,10 +4,11 @@
 #include "fusefs/read/range.h"
 #include "fusefs/read/window.h"
 
-static int get_ends(struct handle *h, int64_t *ret_next, int64_t *ret_stop, bool *ret_is_stale)
+static int get_ends(struct read_ctx *rc, struct handle *h, int64_t *ret_next, int64_t *ret_stop,
+		    bool *ret_is_stale)
 {
 	const struct window *w = window_of(h);
-	int r = window_find_ends(h);
+	int r = window_find_ends(rc, h);
 
 	for (unsigned i = 0; !r && i < w->feed_cnt; i++) {
 		ret_next[i] = w->feeds[i].next;
@@ -63,14 +64,14 @@ static void extend_feed(struct handle *h, struct feed *f)
 	}
 }
 
-int window_extend(struct fs *fs, struct handle *h)
+int window_extend(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	struct window *w = window_of(h);
 	struct be_why why;
-	int err = h->ops->reopen(h, &why);
+	int err = h->ops->reopen(rc, h, &why);
 
 	if (!err)
-		err = window_add_feeds(h);
+		err = window_add_feeds(rc, h);
 	if (err)
 		return err;
 	for (unsigned i = 0; i < w->feed_cnt; i++) {
@@ -79,7 +80,7 @@ int window_extend(struct fs *fs, struct handle *h)
 	}
 	if (h->frontier < w->text_start + w->text.len)
 		return 0;
-	err = window_fill(fs, h, STREAM_WINDOW_BYTES);
+	err = window_fill(rc, fs, h, STREAM_WINDOW_BYTES);
 	/* A feed reports deleted records only once, and that report belongs to the next read. */
 	w->feeds[0].stale |= err == -ESTALE;
 	return err == -ENODATA ? 0 : err;

@@ -334,16 +334,16 @@ void member_hand_over_saved(const struct buf *kept, struct handover *state)
 		buf_put(state->member, kept->data, kept->len);
 }
 
-int member_open_again(struct handle *h, struct be_why *why)
+int member_open_again(struct read_ctx *rc, struct handle *h, struct be_why *why)
 {
 	const struct stream *s = stream_of(h);
 	struct be_why ignored;
 	int r = 0;
 
 	for (uint32_t i = 0; i < s->span_cnt; i++)
-		if (part_open(s->spans[i].g->part, &ignored) == -EAGAIN)
+		if (part_open(rc, s->spans[i].g->part, &ignored) == -EAGAIN)
 			r = -EAGAIN;
-	if (s->half && part_open(s->half->part, &ignored) == -EAGAIN)
+	if (s->half && part_open(rc, s->half->part, &ignored) == -EAGAIN)
 		r = -EAGAIN;
 	return r;
 }
@@ -418,7 +418,7 @@ static void claim_progress(struct fs *fs, struct handle *h)
 	struct be_why why;
 
 	for (unsigned i = 0; i < s->held_cnt; i++)
-		give_check(fs, s->held[i]);
+		give_check(READ_NOW, fs, s->held[i]);
 	for (uint32_t i = 0; i < s->span_cnt; i++) {
 		struct give *g = s->spans[i].g;
 
@@ -492,22 +492,22 @@ free_state:
 }
 
 /* Finds the offset up to which the log has the delivered records. -ENODATA: it is behind. */
-static int find_kept(const struct give *g, int64_t *ret)
+static int find_kept(struct read_ctx *rc, const struct give *g, int64_t *ret)
 {
 	struct be_partition *p = g->part;
 	struct be_why why;
-	int r = part_open(p, &why);
+	int r = part_open(rc, p, &why);
 
 	if (r || g->next <= part_view(p)->start)
 		return r;
-	r = p->far ? part_far_kept(p, g->next, g->epoch, ret)
-		   : part_find_lost(p, g->next, g->epoch, ret);
+	r = p->far ? part_far_kept(rc, p, g->next, g->epoch, ret)
+		   : part_find_lost(rc, p, g->next, g->epoch, ret);
 	if (r && r != -ENODATA)
 		return r;
 	return *ret >= g->next && part_view(p)->end < g->next ? -ENODATA : 0;
 }
 
-int give_check(struct fs *fs, struct give *g)
+int give_check(struct read_ctx *rc, struct fs *fs, struct give *g)
 {
 	struct stream *s = stream_of(g->h);
 	int64_t kept = g->next;
@@ -515,7 +515,7 @@ int give_check(struct fs *fs, struct give *g)
 
 	if (!g->is_unchecked || !g->held || topic_is_gone(g->part->topic))
 		return 0;
-	r = part_is_away(g->part) ? -ENODATA : find_kept(g, &kept);
+	r = part_is_away(g->part) ? -ENODATA : find_kept(rc, g, &kept);
 	if (r == -EAGAIN || r == -ENODATA || r == -EHOSTUNREACH)
 		return r == -EAGAIN ? r : -EINPROGRESS;
 	g->is_unchecked = false;

@@ -294,7 +294,7 @@ static void commit(struct fs_req *req, struct handle *h, size_t len)
 	if (!r)
 		r = end_tails(fs, h->transaction, &why);
 	if (!r)
-		r = be_txn_prepare(h->transaction, &c, &why);
+		r = be_txn_prepare(fs_reading(req, true), h->transaction, &c, &why);
 	if (r) {
 		reply(req, h, len, r, &why);
 		return;
@@ -383,12 +383,12 @@ int transaction_file_text(struct fs *fs, const struct where *w, struct buf *out)
 
 /* ---- Tables of operations ---- */
 
-static int open_text(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		     struct be_why *why)
+static int open_text(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		     struct be_caller *c, struct be_why *why)
 {
 	int r = transaction_file_open(fs, h, w, c, why);
 
-	return r ? r : text_open(fs, h, w, c, why);
+	return r ? r : text_open(rc, fs, h, w, c, why);
 }
 
 static void close_text(struct fs *fs, struct handle *h)
@@ -397,11 +397,11 @@ static void close_text(struct fs *fs, struct handle *h)
 	transaction_file_close(fs, h);
 }
 
-static int open_control(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-			struct be_why *why)
+static int open_control(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+			struct be_caller *c, struct be_why *why)
 {
 	h->priv = calloc(1, sizeof(struct transaction_control));
-	return h->priv ? open_text(fs, h, w, c, why) : -ENOMEM;
+	return h->priv ? open_text(rc, fs, h, w, c, why) : -ENOMEM;
 }
 
 static void save_control(struct fs *fs, const struct handle *h)
@@ -430,16 +430,17 @@ static void write_offsets(struct fs *fs, struct fs_req *req, struct handle *h,
 	int r;
 
 	fs_caller(req, &c);
-	r = be_txn_offsets(h->transaction, h->group, &c, wr->data, wr->len, &why);
+	r = be_txn_offsets(fs_reading(req, true), h->transaction, h->group, &c, wr->data, wr->len,
+			   &why);
 	reply(req, h, wr->len, r, &why);
 }
 
-static int open_data(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		     struct be_why *why)
+static int open_data(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		     struct be_caller *c, struct be_why *why)
 {
 	int r = transaction_file_open(fs, h, w, c, why);
 
-	return r ? r : produce_open(fs, h, w, c, why);
+	return r ? r : produce_open(rc, fs, h, w, c, why);
 }
 
 static void write_data(struct fs *fs, struct fs_req *req, struct handle *h,

@@ -17,8 +17,8 @@ struct access_handle {
 	bool is_after_cr;
 };
 
-static int open_file(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		     struct be_why *why)
+static int open_file(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		     struct be_caller *c, struct be_why *why)
 {
 	struct access_handle *f = calloc(1, sizeof(*f));
 

@@ -17,20 +17,20 @@ static bool is_msg(const struct where *w)
 }
 
 /* Returns 0, -ENOTEMPTY, -EAGAIN, or another errno if it is unknown whether there are records. */
-static int check_partition(struct be_partition *p, const struct key_dir *key)
+static int check_partition(struct read_ctx *rc, struct be_partition *p, const struct key_dir *key)
 {
 	const struct batch *last;
 	struct be_why why;
-	int err = key || p->far || !part_has_ends(p) ? part_open(p, &why) : 0;
+	int err = key || p->far || !part_has_ends(p) ? part_open(rc, p, &why) : 0;
 
 	if (err)
 		return err;
 	err = part_view(p)->start < part_view(p)->end ? 0 : -ENODATA;
 	if (!err && key)
-		err = part_key_last(p, key->key, &last);
+		err = part_key_last(rc, p, key->key, &last);
 	if (err != -ENODATA)
 		return err ?: -ENOTEMPTY;
-	return part_check_end(p);
+	return part_check_end(rc, p);
 }
 
 /* Returns the same as check_partition(). */
@@ -39,13 +39,16 @@ static int check_empty(struct fs_req *req, const struct where *w)
 	int result = 0;
 
 	if (node_is_access(w->kind))
-		return text_len(req->fs, w, req->caller.uid) ? -ENOTEMPTY : 0;
+		return text_len(fs_reading(req, false), req->fs, w, req->caller.uid) ? -ENOTEMPTY
+										     : 0;
 	if (w->key)
-		return check_partition(key_dir_part(w->key, w->topic), w->key);
+		return check_partition(fs_reading(req, false), key_dir_part(w->key, w->topic),
+				       w->key);
 	if (w->node->view.what == VIEW_PARTITION)
-		return check_partition(w->topic->parts[w->node->view.partition], NULL);
+		return check_partition(fs_reading(req, false),
+				       w->topic->parts[w->node->view.partition], NULL);
 	for (uint32_t i = 0; i < w->topic->part_cnt && result != -ENOTEMPTY; i++) {
-		const int err = check_partition(w->topic->parts[i], NULL);
+		const int err = check_partition(fs_reading(req, false), w->topic->parts[i], NULL);
 
 		if (err == -ENOTEMPTY || !result)
 			result = err;
@@ -65,15 +68,11 @@ static const char *remedy(const struct where *w)
 
 static bool stops_rewrite(struct fs_req *req, const struct where *w)
 {
-	struct fs *fs = req->fs;
-	bool could_block;
 	int err;
 
 	if (fs_makes_sure(req, w))
 		return true;
-	could_block = part_may_block(fs->parts, fs_must_block(req));
 	err = check_empty(req, w);
-	part_may_block(fs->parts, could_block);
 	if (err == -EAGAIN)
 		fs_redo(req);
 	else if (err == -ENOTEMPTY)

@@ -27,7 +27,7 @@ static int64_t expected_offset(const struct handle *h)
 	return (int64_t)((uint64_t)h->view.from.value + producer_of(h)->appended_cnt);
 }
 
-bool conditional_needs_fetch(const struct fs *fs, const struct handle *h)
+bool conditional_needs_fetch(struct read_ctx *rc, const struct fs *fs, const struct handle *h)
 {
 	struct be_why why;
 	int answer;
@@ -36,7 +36,7 @@ bool conditional_needs_fetch(const struct fs *fs, const struct handle *h)
 	if (!h->key || (fs->relay && fs->relay->again_cnt) || relay_has_written(fs, h, &answer))
 		return false;
 	return !part_open_to_append(h->part, &why) &&
-	       part_key_prepare(h->part, h->key->key, expected_offset(h)) == -EAGAIN;
+	       part_key_prepare(rc, h->part, h->key->key, expected_offset(h)) == -EAGAIN;
 }
 
 int conditional_append(struct fs *fs, struct handle *h, const struct record *recs, uint32_t cnt,

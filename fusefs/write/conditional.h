@@ -22,7 +22,7 @@ static inline bool is_conditional(const struct handle *h)
 }
 
 /* Whether a write must be retried after part_fetch(), because its key cannot be looked up yet. */
-bool conditional_needs_fetch(const struct fs *fs, const struct handle *h);
+bool conditional_needs_fetch(struct read_ctx *rc, const struct fs *fs, const struct handle *h);
 /* Validates and appends one write. After success, call conditional_on_done() when its wait ends. */
 MUST_CHECK int conditional_write(struct fs *fs, struct handle *h, const char *data, size_t len,
 				 struct be_why *why);

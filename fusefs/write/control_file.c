@@ -34,7 +34,8 @@ static void write_control(struct fs *fs, struct fs_req *req, struct handle *h,
 	if (h->kind == NODE_CONFIG)
 		r = be_topic_config(fs->host, h->topic, &c, wr->data, wr->len, token, &why);
 	else
-		r = be_cluster_control(fs->host, &c, wr->data, wr->len, token, &why);
+		r = be_cluster_control(fs_reading(req, true), fs->host, &c, wr->data, wr->len,
+				       token, &why);
 	if (r == -EAGAIN) {
 		unpark(fs, p);
 		fs_redo(req);

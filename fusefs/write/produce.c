@@ -34,8 +34,8 @@ static int producer_new(struct handle *h)
 	return h->priv ? 0 : -ENOMEM;
 }
 
-int produce_open(struct fs *fs, struct handle *h, const struct where *w, struct be_caller *c,
-		 struct be_why *why)
+int produce_open(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		 struct be_caller *c, struct be_why *why)
 {
 	int64_t delay_ms;
 	int r = h->kind == NODE_DELAY ? batch_check_delay(h, &delay_ms, why) : 0;
@@ -45,7 +45,7 @@ int produce_open(struct fs *fs, struct handle *h, const struct where *w, struct 
 	if (rdwr_open(h) || producer_new(h))
 		return -ENOMEM;
 	/* Any other error of the log is reported by the first write. */
-	if (handle_open_part(h, why) == -EAGAIN)
+	if (handle_open_part(rc, h, why) == -EAGAIN)
 		return -EAGAIN;
 	if (h->can_read)
 		h->mode = READ_ANSWERS;
@@ -414,7 +414,7 @@ static int open_logs(struct handle *h, struct be_why *why)
 	int r = 0;
 
 	for (; !r && i < end; i++)
-		r = part_open_now(h->topic->parts[i], why);
+		r = part_open_now(READ_NOW, h->topic->parts[i], why);
 	producer_of(h)->is_inherited = r;
 	return r ? -EHOSTUNREACH : 0;
 }
@@ -519,7 +519,7 @@ void produce_write(struct fs *fs, struct fs_req *req, struct handle *h, const st
 				 "the expected offset depends on a write that is still in flight");
 		return;
 	}
-	if (is_conditional(h) && conditional_needs_fetch(fs, h)) {
+	if (is_conditional(h) && conditional_needs_fetch(fs_reading(req, true), fs, h)) {
 		fs_redo(req);
 		return;
 	}
@@ -660,7 +660,7 @@ static void read_answers(struct file_read *rd)
 	relay_put_answers(rd->fs, rd->h);
 }
 
-static bool has_answers(struct fs *fs, struct handle *h)
+static bool has_answers(struct read_ctx *rc, struct fs *fs, struct handle *h)
 {
 	return rdwr_has_answers(h);
 }

@@ -92,8 +92,8 @@ static inline void produce_clear_tail(struct producer *pr)
 
 /* produce.c */
 /* As in struct file_ops. */
-MUST_CHECK int produce_open(struct fs *fs, struct handle *h, const struct where *w,
-			    struct be_caller *c, struct be_why *why);
+MUST_CHECK int produce_open(struct read_ctx *rc, struct fs *fs, struct handle *h,
+			    const struct where *w, struct be_caller *c, struct be_why *why);
 void produce_close(struct fs *fs, struct handle *h);
 size_t produce_bytes(const struct handle *h);
 void produce_write(struct fs *fs, struct fs_req *req, struct handle *h,

@@ -44,27 +44,27 @@ static const char *parse_name(const char *name, struct producer_name *ret)
 	return ret->id;
 }
 
-static int size_of(struct fs *fs, struct be_topic *t, const char *name, struct be_producer *ret,
-		   struct be_why *why)
+static int size_of(struct read_ctx *rc, struct fs *fs, struct be_topic *t, const char *name,
+		   struct be_producer *ret, struct be_why *why)
 {
 	struct producer_name parsed;
 
-	return be_producer_size(fs->host, t, parse_name(name, &parsed), ret, why);
+	return be_producer_size(rc, fs->host, t, parse_name(name, &parsed), ret, why);
 }
 
-int producer_file_look_up(struct fs *fs, const struct where *dir, const char *name,
-			  uint64_t *ret_id)
+int producer_file_look_up(struct read_ctx *rc, struct fs *fs, const struct where *dir,
+			  const char *name, uint64_t *ret_id)
 {
 	struct where w = { .kind = NODE_PRODUCER, .topic = dir->topic };
 	struct be_producer p;
 	struct be_why why;
-	int r = size_of(fs, dir->topic, name, &p, &why);
+	int r = size_of(rc, fs, dir->topic, name, &p, &why);
 
 	/* Other errors are reported when the size is requested. */
 	return r == -ENOENT ? r : node_new(fs, &w, NULL, name, ret_id);
 }
 
-int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st)
+int producer_file_attr(struct read_ctx *rc, struct fs *fs, const struct where *w, struct stat *st)
 {
 	struct be_producer p;
 	struct be_why why;
@@ -75,7 +75,7 @@ int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st)
 		st->st_size = (off_t)w->node->told_size;
 		return 0;
 	}
-	r = size_of(fs, w->topic, w->node->name, &p, &why);
+	r = size_of(rc, fs, w->topic, w->node->name, &p, &why);
 	if (r)
 		return r;
 	st->st_size = (off_t)p.size;
@@ -216,8 +216,8 @@ static void save_fenced(struct fs *fs, const struct be_producer *p)
 	}
 }
 
-static int producer_file_open(struct fs *fs, struct handle *h, const struct where *w,
-			      struct be_caller *c, struct be_why *why)
+static int producer_file_open(struct read_ctx *rc, struct fs *fs, struct handle *h,
+			      const struct where *w, struct be_caller *c, struct be_why *why)
 {
 	struct producer_file *f = calloc(1, sizeof(*f));
 	const struct word state = fs->request->in.data;
@@ -230,7 +230,7 @@ static int producer_file_open(struct fs *fs, struct handle *h, const struct wher
 	struct producer_name name;
 	const char *id = parse_name(h->name, &name);
 	const bool writes = h->can_write && !name.is_control;
-	int r = f ? be_producer_open(fs->host, h->topic, id, writes && !is_stale,
+	int r = f ? be_producer_open(rc, fs->host, h->topic, id, writes && !is_stale,
 				     session | (is_untrusted ? BE_SESSION_UNTRUSTED : 0), &f->p,
 				     why)
 		  : -ENOMEM;
@@ -289,10 +289,10 @@ static int producer_file_resume(struct fs *fs, struct handle *h, const struct sa
 }
 
 /* After a restart, opens the partition's log, which recovers the producer's size. */
-static int open_again(struct handle *h, struct be_why *why)
+static int open_again(struct read_ctx *rc, struct handle *h, struct be_why *why)
 {
 	const struct producer_file *f = h->priv;
-	int r = h->is_resumed ? part_open_now(f->p->part, why) : 0;
+	int r = h->is_resumed ? part_open_now(rc, f->p->part, why) : 0;
 
 	h->is_resumed = r;
 	return r;
@@ -388,18 +388,19 @@ static uint64_t place(struct fs *fs, struct handle *h, uint64_t unique)
 	return f->pos;
 }
 
-static int write_some(struct fs *fs, struct handle *h, const char *data, size_t len, uint64_t pos,
-		      int flags, size_t *ret_len, struct be_why *why)
+static int write_some(struct read_ctx *rc, struct fs *fs, struct handle *h, const char *data,
+		      size_t len, uint64_t pos, int flags, size_t *ret_len, struct be_why *why)
 {
 	const struct producer_file *f = h->priv;
-	int r = open_again(h, why) ?: file_memory_check_repeat(h, (struct word){ data, len }, why);
+	int r = open_again(rc, h, why)
+			?: file_memory_check_repeat(h, (struct word){ data, len }, why);
 
 	if (r)
 		return r;
 	if (flags & O_APPEND)
 		pos = place(fs, h, relay_unique(fs, NULL));
 	f->p->skip_end = f->skip_end;
-	r = be_producer_write(f->p, f->session, pos, data, len, ret_len, why);
+	r = be_producer_write(rc, f->p, f->session, pos, data, len, ret_len, why);
 	if (r == -ENOMEM && flags & O_APPEND)
 		file_memory_note_refusal(h, (struct word){ data, len });
 	if (h->copy.owner) {
@@ -424,9 +425,9 @@ static void write_durable(struct fs_req *req, struct handle *h, const char *data
 	p->is_write = data;
 	r = fund_fill();
 	if (!r)
-		r = open_again(h, &why);
+		r = open_again(fs_reading(req, true), h, &why);
 	if (!r && data)
-		r = write_some(fs, h, data, len, pos, flags, &p->size, &why);
+		r = write_some(fs_reading(req, true), fs, h, data, len, pos, flags, &p->size, &why);
 	if (!r) {
 		wait_durable(fs, p);
 		return;
@@ -470,10 +471,10 @@ static void write_command(struct fs *fs, struct fs_req *req, struct handle *h,
 	p = park(fs, req, PARK_SYNC, h);
 	if (!p)
 		return;
-	r = fund_fill() ?: open_again(h, &why);
+	r = fund_fill() ?: open_again(fs_reading(req, true), h, &why);
 	if (!r)
-		r = deletes ? be_producer_remove(f->p, forces, &why)
-			    : be_producer_start(fs->host, f->p, size, &why);
+		r = deletes ? be_producer_remove(fs_reading(req, true), f->p, forces, &why)
+			    : be_producer_start(fs_reading(req, true), fs->host, f->p, size, &why);
 	if (r) {
 		unpark(fs, p);
 		refuse(req, r, h, &why);
@@ -530,7 +531,8 @@ static void producer_file_write(struct fs *fs, struct fs_req *req, struct handle
 		write_durable(req, h, wr->data, wr->len, wr->off, wr->flags);
 		return;
 	}
-	r = write_some(fs, h, wr->data, wr->len, wr->off, wr->flags, &taken, &why);
+	r = write_some(fs_reading(req, true), fs, h, wr->data, wr->len, wr->off, wr->flags, &taken,
+		       &why);
 	if (r)
 		refuse(req, r, h, &why);
 	else
@@ -565,7 +567,7 @@ static void check_size(struct fs *fs, struct fs_req *req, struct handle *h)
 	uint64_t size = le64_load(req->in.data.text);
 	struct be_why why = { 0 };
 	struct be_producer now;
-	int r = size_of(fs, h->topic, h->name, &now, &why);
+	int r = size_of(fs_reading(req, true), fs, h->topic, h->name, &now, &why);
 
 	be_producer_on_synced(f->p, f->synced_pos, true);
 	if (r)

@@ -9,10 +9,11 @@
 #include "fusefs/file_ops.h"
 
 /* Looks up a name in producers/. Returns -ENOENT if the name is invalid. */
-MUST_CHECK int producer_file_look_up(struct fs *fs, const struct where *dir, const char *name,
-				     uint64_t *ret_id);
+MUST_CHECK int producer_file_look_up(struct read_ctx *rc, struct fs *fs, const struct where *dir,
+				     const char *name, uint64_t *ret_id);
 /* Retry with fs_redo() after -EAGAIN, and with producer_file_redo() after -EINPROGRESS. */
-MUST_CHECK int producer_file_attr(struct fs *fs, const struct where *w, struct stat *st);
+MUST_CHECK int producer_file_attr(struct read_ctx *rc, struct fs *fs, const struct where *w,
+				  struct stat *st);
 void producer_file_list(struct fs_req *req, struct listing *l, const struct where *w);
 void producer_file_redo(struct fs_req *req);
 /* Like produce_at_once(). unique is the request id. */

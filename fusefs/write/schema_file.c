@@ -718,8 +718,8 @@ static void schema_file_read(struct file_read *rd)
 
 /* ---- Opening and closing ---- */
 
-static int schema_file_open(struct fs *fs, struct handle *h, const struct where *w,
-			    struct be_caller *c, struct be_why *why)
+static int schema_file_open(struct read_ctx *rc, struct fs *fs, struct handle *h,
+			    const struct where *w, struct be_caller *c, struct be_why *why)
 {
 	struct version_name v;
 
@@ -728,7 +728,7 @@ static int schema_file_open(struct fs *fs, struct handle *h, const struct where 
 		return -EPERM;
 	}
 	h->priv = calloc(1, sizeof(struct schema_file));
-	return h->priv ? text_open(fs, h, w, c, why) : -ENOMEM;
+	return h->priv ? text_open(rc, fs, h, w, c, why) : -ENOMEM;
 }
 
 static int schema_file_resume(struct fs *fs, struct handle *h, const struct saved_file *saved)

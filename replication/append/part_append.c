@@ -119,7 +119,8 @@ static bool is_behind(const struct be_partition *p)
 	       (part_is_backlogged(p) || store_is_allocating(p->topic->all->store, p->log));
 }
 
-bool part_delays_appends(const struct be_topic *t, const struct be_partition *p)
+bool part_delays_appends(struct read_ctx *rc, const struct be_topic *t,
+			 const struct be_partition *p)
 {
 	bool delays;
 
@@ -129,7 +130,7 @@ bool part_delays_appends(const struct be_topic *t, const struct be_partition *p)
 	for (uint32_t i = 0; !p && !delays && i < t->part_cnt; i++)
 		delays = is_behind(t->parts[i]);
 	if (delays)
-		parts_miss_held(t->all);
+		rc->miss = MISS_HELD;
 	return delays;
 }
 
@@ -248,14 +249,12 @@ static int append_locally(struct be_partition *p, const struct part_payload *wha
 static int check_key(struct be_partition *p, const struct record *recs, uint32_t cnt,
 		     int64_t expected_off, struct be_why *why)
 {
-	bool was = part_may_block(p->topic->all, true);
 	struct record_key key;
 	int64_t end;
 	int r = part_common_key(recs, cnt, &key, why);
 
 	if (!r)
 		r = key_log_compare(p, part_view(p), key, expected_off, &end, why);
-	part_may_block(p->topic->all, was);
 	return r == -EDOM ? -EEXIST : r;
 }
 
@@ -288,15 +287,11 @@ static int append_own(struct be_partition *p, const struct part_payload *what,
 		      const struct plog_producer *label, struct part_appended *ret)
 {
 	struct parts *all = p->topic->all;
-	bool nowait = all->disk->nowait;
 	struct plog_appended done;
 	int r;
 
-	/* This append may block even if it is part of a non-blocking read. */
-	all->disk->nowait = false;
 	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx),
 				  what->recs, what->cnt, label, &done);
-	all->disk->nowait = nowait;
 	/* Callers wait for part_written() to become durable. */
 	POST(r || done.base_offset + what->cnt == p->log->next_offset);
 	if (disk_is_full(r) && p->replica)

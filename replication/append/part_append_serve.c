@@ -180,16 +180,16 @@ static int compare_key(struct part_replica *pr, struct record_key key, int64_t e
 {
 	struct be_partition *p = pr->part;
 	struct parts *all = all_of(pr);
-	bool was = part_may_block(all, pr->key_miss_cnt >= DISK_MISSES_MAX);
-	int r = key_log_compare(p, part_view(p), key, expected_off, &pr->conflict_end, why);
+	struct read_ctx rc = { .may_block = pr->key_miss_cnt >= DISK_MISSES_MAX };
+	int r = READ_STORE(
+		&rc, p,
+		key_log_compare(p, part_view(p), key, expected_off, &pr->conflict_end, why));
 
-	part_may_block(all, was);
 	if (r != -EAGAIN) {
 		pr->key_miss_cnt = 0;
 	} else if (pr->key_load_cnt < KEY_LOADS_MAX) {
-		parts_miss(all, NULL, NULL, false);
 		replica_wait_init(&pr->key_wait, pr, on_key_loaded);
-		if (replica_wait_begin(pr, part_fetch(all, &pr->key_wait.done)))
+		if (replica_wait_begin(pr, part_fetch(&rc, all, &pr->key_wait.done)))
 			pr->key_load_cnt++;
 		else
 			pr->key_miss_cnt = DISK_MISSES_MAX;

@@ -87,11 +87,9 @@ int claims_apply(struct be_partition *p, const struct claim_request *q, struct b
 
 static int check_absent(struct be_partition *p, struct record_key key, struct be_why *why)
 {
-	const bool was = part_may_block(p->topic->all, true);
 	int64_t end;
 	const int r = key_log_compare(p, part_view(p), key, 0, &end, why);
 
-	part_may_block(p->topic->all, was);
 	return r == -EDOM ? -EEXIST : r;
 }
 

@@ -87,16 +87,13 @@ static int load(struct be_partition *p)
 bool part_once_allows_trim(struct be_partition *p, int64_t offset)
 {
 	struct parts *all = p->topic->all;
-	bool was;
 	int r;
 
 	/* No commit appends to a mirror or searches an internal topic. */
 	if (p->log->next_offset <= SENDERS_DELETABLE || offset <= part_view(p)->start ||
 	    p->is_mirror || p->topic->internal)
 		return true;
-	was = part_may_block(all, true);
 	r = load(p);
-	part_may_block(all, was);
 	/* The deletion may be what makes the log readable again. */
 	if (r)
 		return r != -EAGAIN && r != -ENOMEM;
@@ -173,13 +170,11 @@ int part_once_verify(struct be_partition *p, const struct append_head *h,
 	struct expansion x = { 0 };
 	int r = what->batch ? compressed_records(&x, what->batch) : 0;
 	struct comparison c = { .sent = what->batch ? x.recs : what->recs, .stored = stored };
-	bool was = part_may_block(p->topic->all, true);
 	int64_t next;
 
 	if (!r && stored->at.offset >= p->log->start_offset &&
 	    stored->end - stored->at.offset == h->cnt)
 		r = plog_walk(p->log, stored->at.offset, compare_record, &c, &next);
-	part_may_block(p->topic->all, was);
 	expansion_fini(&x);
 	if (c.differs || (!h->sequence && !c.has_own_time))
 		*stored = (struct part_stored){ 0 };
@@ -440,7 +435,6 @@ static int check_restored(struct be_partition *p, const struct append_head *h,
 int part_once_look(struct be_partition *p, const struct append_head *h, struct part_stored *ret,
 		   struct be_why *why)
 {
-	bool was = part_may_block(p->topic->all, true);
 	int r = load(p);
 
 	*ret = (struct part_stored){ 0 };
@@ -450,7 +444,6 @@ int part_once_look(struct be_partition *p, const struct append_head *h, struct p
 						      : check_sender(p, h, ret, why);
 	if (!r && p->topic->life && h->cnt && !h->is_lines)
 		r = check_restored(p, h, ret);
-	part_may_block(p->topic->all, was);
 	POST(r || (ret->cnt <= h->cnt && ret->end <= p->log->next_offset));
 	/* Only an idempotent producer's batch can be completed after a part of it was stored. */
 	ERGO(!r && ret->cnt && ret->cnt < h->cnt, h->origin == APPEND_IDEMPOTENT);

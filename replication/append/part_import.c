@@ -16,7 +16,7 @@ static int admit(struct be_partition *p, int32_t epoch, int64_t end, struct be_w
 	if (!p->log || p->topic->deleted || (p->replica && !replica_leads(&p->replica->r)) ||
 	    epoch != part_epoch(p))
 		return why_fail(why, -ESTALE, "the partition has another leader or leader epoch");
-	if (p->must_resume || part_delays_appends(p->topic, p))
+	if (p->must_resume || part_delays_appends(READ_NOW, p->topic, p))
 		return why_fail(why, -EAGAIN, "the log is busy");
 	if (end != p->log->next_offset)
 		return why_fail(why, -ESTALE, "the log ends at another offset");
@@ -104,23 +104,21 @@ int part_import_start(struct be_partition *p, int32_t epoch, int64_t offset, str
 	return explain(p, r, why);
 }
 
-int part_source_epoch(struct be_partition *p, int32_t *ret)
+int part_source_epoch(struct read_ctx *rc, struct be_partition *p, int32_t *ret)
 {
 	const struct tier_extent *e = part_remote(p);
 	const int64_t end = p->log->next_offset;
 	struct batch_epochs last;
 	int32_t epoch;
-	int r = plog_source_epoch(p->log, &epoch);
+	int r = READ_STORE(rc, p, plog_source_epoch(p->log, &epoch));
 
-	if (r == -EAGAIN)
-		parts_miss(p->topic->all, NULL, NULL, false);
 	if (r)
 		return r;
 	/* The log was restarted at the end of the uploaded records. */
 	if (epoch < 0 && e && p->log->start_offset == end && e->start < end && end <= e->end) {
-		r = tier_read_epochs(&p->tier->reader, end - 1, &last);
+		r = READ_BUCKET(rc, p, tier_read_epochs(&p->tier->reader, end - 1, &last));
 		if (r && r != -ENODATA)
-			return part_tier_result(p, r);
+			return r;
 		epoch = !r && last.start < end ? last.source_epoch : -1;
 	}
 	*ret = epoch;
@@ -129,11 +127,9 @@ int part_source_epoch(struct be_partition *p, int32_t *ret)
 
 int32_t part_last_epoch(struct be_partition *p)
 {
-	bool was = part_may_block(p->topic->all, true);
 	int32_t epoch;
 	int r = plog_epoch_before(p->log, p->log->next_offset, &epoch);
 
-	part_may_block(p->topic->all, was);
 	return r ? -1 : epoch;
 }
 

@@ -49,7 +49,7 @@ MUST_CHECK bool part_save_start(struct be_partition *p);
 /* The source's epoch of the last offset of the local log, also if that offset is only in the object
  * store. It is -1 if that is unknown or was not mirrored. The log must be open. After -EAGAIN, wait
  * with part_fetch(). Fails with -EIO, or with -EHOSTUNREACH if the object store is unavailable. */
-MUST_CHECK int part_source_epoch(struct be_partition *p, int32_t *ret);
+MUST_CHECK int part_source_epoch(struct read_ctx *rc, struct be_partition *p, int32_t *ret);
 /* The local leader epoch of the log's last offset, or -1. It may block. */
 int32_t part_last_epoch(struct be_partition *p);
 /*

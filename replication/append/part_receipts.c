@@ -335,15 +335,12 @@ static int check(struct plog *log, struct receipt of)
 int receipts_check(struct be_partition *p, struct word receipts)
 {
 	int verdict = RECEIPT_CHECKED, r = 0;
-	bool could_block;
 
 	if (receipts.len % RECEIPT_LEN || receipts.len / RECEIPT_LEN > RECEIPT_CNT_MAX)
 		return -EBADMSG;
-	could_block = part_may_block(p->topic->all, true);
 	for (size_t pos = 0; r >= 0 && pos < receipts.len; pos += RECEIPT_LEN) {
 		r = check(p->log, decode(receipts.text + pos));
 		verdict |= MAX(r, 0);
 	}
-	part_may_block(p->topic->all, could_block);
 	return r < 0 ? r : verdict;
 }

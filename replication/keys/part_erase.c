@@ -64,7 +64,8 @@ static int cut_run(struct part_erasures *e, const struct batch *b, uint32_t firs
 	return buf_err(&e->value_pos);
 }
 
-int part_visible_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
+int part_visible_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+		       const struct batch **ret)
 {
 	struct part_erasures *e = p->erasures;
 	const int32_t epoch = part_leader_epoch(p);
@@ -79,7 +80,7 @@ int part_visible_batch(struct be_partition *p, int64_t offset, const struct batc
 		offset = e->gap_end;
 	}
 	for (;;) {
-		const int r = part_batch_unfiltered(p, offset, &b);
+		const int r = part_batch_unfiltered(rc, p, offset, &b);
 
 		if (r)
 			return r;
@@ -100,17 +101,18 @@ int part_visible_batch(struct be_partition *p, int64_t offset, const struct batc
 	return *ret == b ? 0 : cut_run(e, b, first, end);
 }
 
-int part_visible_bytes(struct be_partition *p, uint64_t pos, size_t *len, uint64_t *ret_next)
+int part_visible_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t *len,
+		       uint64_t *ret_next)
 {
 	uint64_t end = pos, next = part_view(p)->end_pos;
 	const struct batch *b;
 	int64_t offset;
-	int r = part_offset_at(p, pos, &offset);
+	int r = part_offset_at(rc, p, pos, &offset);
 
 	while (!r && end - pos < *len) {
 		if (offset >= part_hidden_end(p))
 			return 0;
-		r = part_visible_batch(p, offset, &b);
+		r = part_visible_batch(rc, p, offset, &b);
 		if (!r && b->head.plain_pos > end) {
 			next = b->head.plain_pos;
 			break;
@@ -128,12 +130,13 @@ int part_visible_bytes(struct be_partition *p, uint64_t pos, size_t *len, uint64
 	return r && r != -ENODATA ? r : -ENXIO;
 }
 
-int part_count_hidden(struct be_partition *p, int64_t offset, int64_t end, int64_t *ret_cnt)
+int part_count_hidden(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t end,
+		      int64_t *ret_cnt)
 {
 	end = MIN(end, part_hidden_end(p));
 	for (*ret_cnt = 0; offset < end;) {
 		const struct batch *b;
-		const int r = part_batch_unfiltered(p, offset, &b);
+		const int r = part_batch_unfiltered(rc, p, offset, &b);
 
 		if (r)
 			return r == -ENODATA ? 0 : r;

@@ -18,7 +18,7 @@
 
 #include "replication/keys/key_times.h"
 #include "replication/keys/part_key_log.h"
-#include "replication/parts.h"
+#include "replication/part_impl.h"
 #include "replication/read/part_cursor.h"
 #include "store/log/segment.h"
 #include "store/replica/copy.h"
@@ -176,7 +176,6 @@ static void take_mark(struct timer *t)
 	struct plog *log = e->part->log;
 	struct key_mark mark = { .end = log->next_offset,
 				 .time_ms = all->events.now_ms(all->events.ctx) };
-	const bool was = part_may_block(all, true);
 	int r;
 
 	if (!e->is_loaded)
@@ -187,7 +186,6 @@ static void take_mark(struct timer *t)
 	watch(e);
 	if (e->is_dirty)
 		e->is_dirty = save(e);
-	part_may_block(all, was);
 	if (r || e->is_dirty)
 		mark_later(e);
 	arm(e, &e->scan, 0);
@@ -264,13 +262,14 @@ static bool may_append(struct be_partition *p)
 	struct be_why why;
 
 	return (!p->replica || part_is_led(p)) && !p->topic->is_mirror && !part_check(p, &why) &&
-	       !part_delays_appends(p->topic, p);
+	       !part_delays_appends(READ_NOW, p->topic, p);
 }
 
 /* Appends the tombstones, if it may, and lowers c->end to the first record that is not replaced. */
 static int expire(struct part_expiry *e, struct candidates *c)
 {
 	struct be_partition *p = e->part;
+	struct read_ctx *rc = part_cursor_ctx(&e->cursor);
 	const bool appends = may_append(p);
 	const uint8_t *data = (const uint8_t *)word_of_buf(&c->keys).text;
 	struct part_appended unused;
@@ -285,14 +284,15 @@ static int expire(struct part_expiry *e, struct candidates *c)
 		int64_t end;
 
 		data += key.len;
-		r = key_log_last(p, part_view(p), key, INT64_MAX, &b);
+		r = READ_STORE(rc, p, key_log_last(p, part_view(p), key, INT64_MAX, &b));
 		if (!r && b->head.base_offset > rec.offset)
 			continue;
 		c->end = MIN(c->end, rec.offset);
 		if (r || !appends)
 			break;
 		e->awaits_commit = true;
-		r = key_log_compare(p, part_view(p), key, rec.offset + 1, &end, &why);
+		r = READ_STORE(rc, p,
+			       key_log_compare(p, part_view(p), key, rec.offset + 1, &end, &why));
 		if (!r)
 			c->v[expired_cnt++] = rec;
 		if (r == -EEXIST)
@@ -312,7 +312,7 @@ static int64_t scan_step(struct part_expiry *e, const struct key_mark *mark, int
 	struct candidates c = {};
 	struct part_reading unused;
 	int64_t from, stop, read_end = 0;
-	int r = check_proof(e);
+	int r = READ_STORE(part_cursor_ctx(&e->cursor), p, check_proof(e));
 
 	from = MAX(e->times.scanned, part_local_start(p));
 	stop = MIN(MIN(mark->end, part_view(p)->end), from + STEP_RECORDS);
@@ -325,11 +325,10 @@ static int64_t scan_step(struct part_expiry *e, const struct key_mark *mark, int
 		all_of(e)->expiry.work += (uint32_t)(stop - from);
 		read_end = c.end;
 		r = expire(e, &c);
-		r = advance(e, c.end) ?: r;
+		r = READ_STORE(part_cursor_ctx(&e->cursor), p, advance(e, c.end)) ?: r;
 	}
 	buf_fini(&c.keys);
 	if (r == -EAGAIN) {
-		parts_miss_disk(all_of(e));
 		part_cursor_fail(&e->cursor, r, &unused);
 		return -1;
 	}
@@ -345,7 +344,6 @@ static void scan(struct part_expiry *e)
 	const int64_t due_ms = store_steady_ms(all->store) - e->ttl_ms;
 	const struct key_mark *mark;
 	int64_t delay_ms;
-	bool was;
 
 	if (all->expiry.ms != all->timers->now_ms) {
 		all->expiry.ms = all->timers->now_ms;
@@ -365,10 +363,8 @@ static void scan(struct part_expiry *e)
 	delay_ms = delay_ms == INT64_MAX	      ? -1
 		   : delay_ms - SLEEP_MAX_MS > due_ms ? SLEEP_MAX_MS
 						      : delay_ms - due_ms;
-	was = part_may_block(all, part_cursor_must_block(&e->cursor));
 	if (mark)
 		delay_ms = scan_step(e, mark, delay_ms);
-	part_may_block(all, was);
 	/* A partition that has used the budget lets the waiting ones go first. */
 	if (delay_ms >= 0)
 		arm(e, &e->scan, delay_ms + (all->expiry.work >= STEP_RECORDS));
@@ -405,7 +401,7 @@ void part_expiry_wake(struct be_partition *p)
 		e->mark.fire = take_mark;
 		e->scan.fire = on_scan_due;
 		e->watch.fire = on_watch_due;
-		part_cursor_init(&e->cursor, CURSOR_PASSES_DAMAGE, on_cursor);
+		part_cursor_init(&e->cursor, CURSOR_PASSES_DAMAGE | CURSOR_NONBLOCKING, on_cursor);
 	}
 	if (e->ttl_ms != ttl_ms)
 		arm(e, &e->mark, 0);

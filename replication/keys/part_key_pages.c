@@ -31,10 +31,10 @@ static bool is_earlier_page(const struct question *q, const struct look *l)
 	       compare_positions(&q->look, l) <= 0;
 }
 
-static bool is_current(const struct part_far *far, const struct question *q)
+static bool is_current(struct read_ctx *rc, const struct part_far *far, const struct question *q)
 {
 	const struct part_view *v = &q->answer.view;
-	const uint64_t since = parts_since(far->part->topic->all);
+	const uint64_t since = read_since(rc, far->part->topic->all);
 
 	/* The replica may not have known of an erasure yet. */
 	if (far->part->erasures)
@@ -90,7 +90,7 @@ static int find_item(struct part_far *far, struct question *q, const struct look
 	return r;
 }
 
-static int list(struct part_far *far, struct look *l, struct key_item *ret)
+static int list(struct read_ctx *rc, struct part_far *far, struct look *l, struct key_item *ret)
 {
 	struct parts *all = far->part->topic->all;
 	struct question *q;
@@ -101,14 +101,14 @@ static int list(struct part_far *far, struct look *l, struct key_item *ret)
 		if (!is_earlier_page(q, l))
 			continue;
 		r = find_item(far, q, l, ret);
-		if (r != -ERANGE && is_current(far, q)) {
+		if (r != -ERANGE && is_current(rc, far, q)) {
 			q->used_ms = all->mono_ms;
 			q->used_round = all->round;
 			return r;
 		}
 		/* A request that is retried may need its pages again. */
-		if (q->used_round && q->used_round < parts_since(all) &&
-		    q->round < parts_since(all) && (r != -ERANGE || q->is_continued)) {
+		if (q->used_round && q->used_round < read_since(rc, all) &&
+		    q->round < read_since(rc, all) && (r != -ERANGE || q->is_continued)) {
 			part_far_forget(far, q);
 		} else if (r == -ERANGE) {
 			l->v[3] = MAX(l->v[3], 2 * MIN(q->look.v[3], (int64_t)PAGE_ITEMS_MAX / 2));
@@ -122,11 +122,12 @@ static int list(struct part_far *far, struct look *l, struct key_item *ret)
 		    !compare_positions(&q->look, l))
 			l->v[3] = q->look.v[3];
 	}
-	r = part_far_ask(far, l, &q) ?: find_item(far, q, l, ret);
+	r = part_far_ask(rc, far, l, &q) ?: find_item(far, q, l, ret);
 	return r == -ERANGE ? -EBADMSG : r;
 }
 
-int part_far_list(struct be_partition *p, const struct key_listing *at, struct key_item *ret)
+int part_far_list(struct read_ctx *rc, struct be_partition *p, const struct key_listing *at,
+		  struct key_item *ret)
 {
 	const bool has_after = at->has_after && record_key_compare(at->after, at->prefix) >= 0;
 	struct look l = { .what = LOOK_KEY_LIST,
@@ -143,7 +144,7 @@ int part_far_list(struct be_partition *p, const struct key_listing *at, struct k
 	/* The name may be in a page that is dropped. */
 	l.key.len = MIN(l.key.len, sizeof(key));
 	look_keep_key(&l, key);
-	r = list(p->far, &l, ret);
+	r = list(rc, p->far, &l, ret);
 	if (!r && !record_key_has_prefix(ret->name, (struct record_key){ key, at->prefix.len }))
 		r = -EBADMSG;
 	if (r != -EBADMSG)

@@ -44,8 +44,8 @@ struct key_watches {
 	bool was_settled;
 	int64_t scanned;
 	struct completion turn;
-	bool is_waiting; /* for `turn` */
-	uint64_t since;	 /* parts_begin() for the step that is waiting; otherwise 0 */
+	bool is_waiting;      /* for `turn` */
+	struct read_ctx read; /* of the step that is waiting */
 	unsigned miss_cnt;
 };
 
@@ -93,7 +93,7 @@ static void restart(struct key_watches *s, int64_t valid_end)
 		make_due(w);
 	}
 	s->scanned = end;
-	s->since = 0;
+	s->read.since = 0;
 }
 
 static void check_basis(struct key_watches *s)
@@ -160,13 +160,11 @@ static int match(struct key_watches *s, const struct buf *hashes, int64_t next)
 
 static int scan_remotely(struct key_watches *s, const struct look *l)
 {
-	struct parts *all = s->part->topic->all;
-	const uint64_t was = parts_begin(all, s->since);
 	struct question *q = NULL;
-	int r = part_wake(s->part) ?: part_far_ask(s->part->far, l, &q);
+	int r = part_wake(s->part) ?: part_far_ask(&s->read, s->part->far, l, &q);
 
-	s->since = r == -EAGAIN ? parts_since(all) : 0;
-	parts_begin(all, was);
+	if (r != -EAGAIN)
+		s->read.since = 0;
 	if (!r)
 		r = match(s, &q->data, q->answer.v[0]);
 	if (q)
@@ -177,16 +175,14 @@ static int scan_remotely(struct key_watches *s, const struct look *l)
 static int scan_locally(struct key_watches *s, const struct look *l)
 {
 	WORK_ON_LOG(s->part->log);
-	struct parts *all = s->part->topic->all;
-	const bool was = part_may_block(all, s->miss_cnt >= DISK_MISSES_MAX);
 	int64_t results[3];
 	struct buf hashes;
 	int r;
 
 	buf_init(&hashes);
-	r = key_log_look(s->part, part_view(s->part), l, results, &hashes);
-	part_may_block(all, was);
-	parts_miss(all, NULL, NULL, false);
+	s->read = (struct read_ctx){ .may_block = s->miss_cnt >= DISK_MISSES_MAX };
+	r = READ_STORE(&s->read, s->part,
+		       key_log_look(s->part, part_view(s->part), l, results, &hashes));
 	s->miss_cnt = r == -EAGAIN ? s->miss_cnt + 1 : 0;
 	if (!r)
 		r = match(s, &hashes, results[0]);
@@ -233,7 +229,8 @@ static void on_turn(struct completion *token, int err, const struct be_why *why)
 		const int r = s->part->far ? scan_remotely(s, &l) : scan_locally(s, &l);
 
 		if (r == -EAGAIN)
-			s->is_waiting = part_fetch(s->part->topic->all, &s->turn) == -EINPROGRESS;
+			s->is_waiting =
+				part_fetch(&s->read, s->part->topic->all, &s->turn) == -EINPROGRESS;
 		else if (r)
 			restart(s, INT64_MAX);
 	}

@@ -13,15 +13,10 @@ static int begin(struct be_partition *p, struct record_key key)
 	return key_log_check(p) ?: part_wake(p);
 }
 
-/* Tells part_fetch() what a lookup in the local log waits for. */
-static int local_result(struct be_partition *p, int err)
+/* A lookup in the local log also waits for an index that is being built. */
+static int local_result(struct read_ctx *rc, int err)
 {
-	if (err == -EAGAIN)
-		parts_miss(p->topic->all, NULL, NULL, false);
-	if (err != -EBUSY)
-		return err;
-	parts_miss_held(p->topic->all);
-	return -EAGAIN;
+	return err == -EBUSY ? read_misses(rc, MISS_HELD) : err;
 }
 
 static int decode(struct part_far *far, const struct question *q, int64_t offset,
@@ -37,8 +32,9 @@ static int decode(struct part_far *far, const struct question *q, int64_t offset
 	return -EIO;
 }
 
-static int next_remotely(struct be_partition *p, enum look_what what, struct record_key key,
-			 int64_t offset, const struct batch **ret, int64_t *ret_end)
+static int next_remotely(struct read_ctx *rc, struct be_partition *p, enum look_what what,
+			 struct record_key key, int64_t offset, const struct batch **ret,
+			 int64_t *ret_end)
 {
 	struct part_far *far = p->far;
 
@@ -47,7 +43,7 @@ static int next_remotely(struct be_partition *p, enum look_what what, struct rec
 	for (*ret_end = offset; !far->has_view || *ret_end < far->view.end;) {
 		const struct look l = { .what = what, .v = { *ret_end }, .key = key };
 		struct question *q;
-		int r = part_far_ask(far, &l, &q);
+		int r = part_far_ask(rc, far, &l, &q);
 
 		/* The responses for the offsets that were passed need not stay in the cache. */
 		if (r)
@@ -58,49 +54,52 @@ static int next_remotely(struct be_partition *p, enum look_what what, struct rec
 		if (r ? r != -ENODATA : (*ret)->head.base_offset < far->view.end)
 			return r;
 		*ret_end = MIN(q->to, far->view.end);
-		if (q->to == q->answer.view.end && q->round >= parts_since(p->topic->all))
+		if (q->to == q->answer.view.end && q->round >= read_since(rc, p->topic->all))
 			break;
 	}
 	return -ENODATA;
 }
 
-int part_key_batch(struct be_partition *p, struct record_key key, int64_t offset,
-		   const struct batch **ret, int64_t *ret_end)
+int part_key_batch(struct read_ctx *rc, struct be_partition *p, struct record_key key,
+		   int64_t offset, const struct batch **ret, int64_t *ret_end)
 {
 	const int r = begin(p, key);
 
 	if (r)
 		return r;
 	if (p->far)
-		return next_remotely(p, LOOK_KEY_RECORDS, key, offset, ret, ret_end);
+		return next_remotely(rc, p, LOOK_KEY_RECORDS, key, offset, ret, ret_end);
 	*ret_end = MAX(offset, part_view(p)->end);
-	return local_result(p, key_log_next(p, part_view(p), key, offset, ret));
+	return local_result(rc, READ_STORE(rc, p, key_log_next(p, part_view(p), key, offset, ret)));
 }
 
-int part_prefix_batch(struct be_partition *p, struct record_key prefix, int64_t offset,
-		      const struct batch **ret, int64_t *ret_end)
+int part_prefix_batch(struct read_ctx *rc, struct be_partition *p, struct record_key prefix,
+		      int64_t offset, const struct batch **ret, int64_t *ret_end)
 {
 	const int r = begin(p, prefix);
 
 	if (r)
 		return r;
 	if (p->far)
-		return next_remotely(p, LOOK_PREFIX_RECORDS, prefix, offset, ret, ret_end);
-	return local_result(p, key_log_scan(p, part_view(p), prefix, offset, ret, ret_end));
+		return next_remotely(rc, p, LOOK_PREFIX_RECORDS, prefix, offset, ret, ret_end);
+	return local_result(
+		rc, READ_STORE(rc, p, key_log_scan(p, part_view(p), prefix, offset, ret, ret_end)));
 }
 
-int part_key_list(struct be_partition *p, const struct key_listing *l, struct key_item *ret)
+int part_key_list(struct read_ctx *rc, struct be_partition *p, const struct key_listing *l,
+		  struct key_item *ret)
 {
 	const int r = begin(p, l->prefix);
 
 	if (r)
 		return r;
 	if (p->far)
-		return part_far_list(p, l, ret);
-	return local_result(p, key_log_list(p, part_view(p), l, ret));
+		return part_far_list(rc, p, l, ret);
+	return local_result(rc, READ_STORE(rc, p, key_log_list(p, part_view(p), l, ret)));
 }
 
-int part_key_last(struct be_partition *p, struct record_key key, const struct batch **ret)
+int part_key_last(struct read_ctx *rc, struct be_partition *p, struct record_key key,
+		  const struct batch **ret)
 {
 	const struct look l = { .what = LOOK_KEY_LAST, .key = key };
 	const int r = begin(p, key);
@@ -109,12 +108,13 @@ int part_key_last(struct be_partition *p, struct record_key key, const struct ba
 	if (r)
 		return r;
 	if (p->far)
-		return part_far_ask(p->far, &l, &q) ?: decode(p->far, q, 0, ret);
-	return local_result(p, key_log_last(p, part_view(p), key, INT64_MAX, ret));
+		return part_far_ask(rc, p->far, &l, &q) ?: decode(p->far, q, 0, ret);
+	return local_result(rc,
+			    READ_STORE(rc, p, key_log_last(p, part_view(p), key, INT64_MAX, ret)));
 }
 
-int part_key_back(struct be_partition *p, struct record_key key, int64_t offset, int64_t n,
-		  int64_t *ret_offset, int64_t *ret_cnt)
+int part_key_back(struct read_ctx *rc, struct be_partition *p, struct record_key key,
+		  int64_t offset, int64_t n, int64_t *ret_offset, int64_t *ret_cnt)
 {
 	const struct look l = { .what = LOOK_KEY_BACK, .v = { offset, n }, .key = key };
 	struct question *q = NULL;
@@ -122,8 +122,10 @@ int part_key_back(struct be_partition *p, struct record_key key, int64_t offset,
 	int r = begin(p, key);
 
 	if (!r)
-		r = p->far ? part_far_ask(p->far, &l, &q)
-			   : local_result(p, key_log_back(p, part_view(p), key, offset, n, found));
+		r = p->far ? part_far_ask(rc, p->far, &l, &q)
+			   : local_result(rc, READ_STORE(rc, p,
+							 key_log_back(p, part_view(p), key, offset,
+								      n, found)));
 	if (r)
 		return r;
 	*ret_offset = q ? q->answer.v[0] : found[0];
@@ -131,7 +133,8 @@ int part_key_back(struct be_partition *p, struct record_key key, int64_t offset,
 	return 0;
 }
 
-int part_key_prepare(struct be_partition *p, struct record_key key, int64_t expected_off)
+int part_key_prepare(struct read_ctx *rc, struct be_partition *p, struct record_key key,
+		     int64_t expected_off)
 {
 	struct be_why why;
 	int64_t end = 0;
@@ -140,9 +143,9 @@ int part_key_prepare(struct be_partition *p, struct record_key key, int64_t expe
 	/* The leader of a replicated partition waits after the append has been submitted. */
 	if (p->replica || !p->log)
 		return 0;
-	r = key_log_compare(p, part_view(p), key, expected_off, &end, &why);
+	r = READ_STORE(rc, p, key_log_compare(p, part_view(p), key, expected_off, &end, &why));
 	/* The conflicting record belongs to a commit in progress, or waits for its sync. */
 	if ((r == -EEXIST || r == -EDOM) && end > part_view(p)->end)
 		r = -EBUSY;
-	return local_result(p, r) == -EAGAIN ? -EAGAIN : 0;
+	return local_result(rc, r) == -EAGAIN ? -EAGAIN : 0;
 }

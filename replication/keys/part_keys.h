@@ -21,19 +21,19 @@
  * Like part_batch(): gets the key's first record at or after `offset`, as a batch of one record.
  *
  * -ENODATA sets *ret_end, and proves that [offset, *ret_end) has no such record. That is the end of
- * the view at some time since the request began (parts_begin()). A remote view may have risen since
- * then, and a reader that tried to catch up with it might never finish.
+ * the view at some time since the request began (read_ctx.since). A remote view may have risen
+ * since then, and a reader that tried to catch up with it might never finish.
  */
-MUST_CHECK int part_key_batch(struct be_partition *p, struct record_key key, int64_t offset,
-			      const struct batch **ret, int64_t *ret_end);
+MUST_CHECK int part_key_batch(struct read_ctx *rc, struct be_partition *p, struct record_key key,
+			      int64_t offset, const struct batch **ret, int64_t *ret_end);
 /* Gets the key's newest record, which may be a tombstone. -ENODATA if there is none. */
-MUST_CHECK int part_key_last(struct be_partition *p, struct record_key key,
+MUST_CHECK int part_key_last(struct read_ctx *rc, struct be_partition *p, struct record_key key,
 			     const struct batch **ret);
 /* Finds the first of the key's last n records before `offset`. *ret_cnt is how many of them exist.
  * If none does, *ret_offset is where the search began. For the newest records pass INT64_MAX, which
  * unlike the end of the view is the same when the request is retried. */
-MUST_CHECK int part_key_back(struct be_partition *p, struct record_key key, int64_t offset,
-			     int64_t n, int64_t *ret_offset, int64_t *ret_cnt);
+MUST_CHECK int part_key_back(struct read_ctx *rc, struct be_partition *p, struct record_key key,
+			     int64_t offset, int64_t n, int64_t *ret_offset, int64_t *ret_cnt);
 
 /*
  * Gets the first key after l->after that has l->prefix and whose newest record before l->end is a
@@ -47,18 +47,19 @@ MUST_CHECK int part_key_back(struct be_partition *p, struct record_key key, int6
  * A key that has a value throughout a listing appears exactly once. Its record is at or after
  * l->end only if compaction may have removed the earlier ones; see plog_key_list().
  */
-MUST_CHECK int part_key_list(struct be_partition *p, const struct key_listing *l,
-			     struct key_item *ret);
+MUST_CHECK int part_key_list(struct read_ctx *rc, struct be_partition *p,
+			     const struct key_listing *l, struct key_item *ret);
 /* Like part_key_batch(), for all keys with a prefix. It reads the log from `offset` on, and fails
  * with -EINPROGRESS after a slice of work without a match. Call it again from *ret_end. It fails
  * with -ESTALE also if compaction may have removed a tombstone at or after `offset`. */
-MUST_CHECK int part_prefix_batch(struct be_partition *p, struct record_key prefix, int64_t offset,
-				 const struct batch **ret, int64_t *ret_end);
+MUST_CHECK int part_prefix_batch(struct read_ctx *rc, struct be_partition *p,
+				 struct record_key prefix, int64_t offset, const struct batch **ret,
+				 int64_t *ret_end);
 
 /* Call this before a part_append() by key, while the request can still be retried. Returns 0 or
  * -EAGAIN. part_append() itself never returns -EAGAIN. On a standalone broker it would block on
  * the disk, fail with -EBUSY while the index is built, and report a conflict before its sync. */
-MUST_CHECK int part_key_prepare(struct be_partition *p, struct record_key key,
+MUST_CHECK int part_key_prepare(struct read_ctx *rc, struct be_partition *p, struct record_key key,
 				int64_t expected_off);
 
 /* A reader's interest in one key or prefix. Zero-initialize it, and set `fire`. */

@@ -37,8 +37,17 @@ void part_cursor_seek(struct part_cursor *c, struct be_partition *p, int64_t off
 
 void part_cursor_refresh(struct part_cursor *c)
 {
-	c->since = parts_since(all_of(c));
+	c->read.since = all_of(c)->round;
 	c->synced_end = 0;
+}
+
+struct read_ctx *part_cursor_ctx(struct part_cursor *c)
+{
+	if (c->request)
+		return c->request;
+	c->read.since = read_since(&c->read, all_of(c));
+	c->read.may_block = !(c->flags & CURSOR_NONBLOCKING) || part_cursor_must_block(c);
+	return &c->read;
 }
 
 /* ---- Waiting ---- */
@@ -116,7 +125,7 @@ static void start_load(struct part_cursor *c)
 	load = malloc(sizeof(*load));
 	if (load)
 		*load = (struct cursor_load){ .done.done = on_loaded, .cursor = c };
-	if (!load || part_fetch(all_of(c), &load->done) != -EINPROGRESS) {
+	if (!load || part_fetch(&c->read, all_of(c), &load->done) != -EINPROGRESS) {
 		free(load);
 		c->miss_cnt = DISK_MISSES_MAX;
 		pause_for(c, 1);
@@ -182,7 +191,7 @@ static enum part_result stall(struct part_cursor *c, int err, struct part_readin
 	ret->is_new = c->stall != result;
 	c->stall = (uint8_t)result;
 	/* The next attempt must ask the other brokers again. */
-	c->since = 0;
+	c->read.since = 0;
 	c->miss_cnt = 0;
 	pause_for(c, err == -EHOSTUNREACH ? UNREACHABLE_MS : FAULT_MS);
 	return result;
@@ -202,7 +211,7 @@ static enum part_result await_view(struct part_cursor *c, struct part_reading *r
 		return stall(c, -EHOSTUNREACH, ret);
 	}
 	/* A remote view from this time proves nothing later, so the next attempt asks again. */
-	c->since = 0;
+	c->read.since = 0;
 	pause_for(c, MIN(all->timers->now_ms - c->behind_ms + 1, BEHIND_MS));
 	ret->err = -EAGAIN;
 	return READ_NOT_YET;
@@ -236,19 +245,19 @@ bool part_may_repair(const struct be_partition *p)
 }
 
 /* A remote view that is known stays current, because it is watched while it is used. */
-static int open_log(struct be_partition *p, struct be_why *why)
+static int open_log(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
 	if (p->far)
-		return p->is_dormant || !part_has_ends(p) ? part_open(p, why) : 0;
+		return p->is_dormant || !part_has_ends(p) ? part_open(rc, p, why) : 0;
 	if (p->is_open)
 		return 0;
-	return p->topic->all->disk->nowait ? part_open(p, why) : part_open_now(p, why);
+	return rc->may_block ? part_open_now(rc, p, why) : part_open(rc, p, why);
 }
 
 /* Fails with -ENODATA if the view may end before records that are committed. */
-static int confirm_end(struct be_partition *p, struct be_why *why)
+static int confirm_end(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
-	int r = p->far ? part_open(p, why) : 0;
+	int r = p->far ? part_open(rc, p, why) : 0;
 
 	if (r)
 		return r;
@@ -263,7 +272,7 @@ static enum part_result pass_damage(struct part_cursor *c, int64_t end, struct p
 
 	if (!(c->flags & CURSOR_PASSES_DAMAGE) || part_may_repair(c->part))
 		return stall(c, -EIO, ret);
-	r = part_pass_damage(c->part, c->offset, &from, &next, &b);
+	r = part_pass_damage(part_cursor_ctx(c), c->part, c->offset, &from, &next, &b);
 	if (r || next <= c->offset)
 		return fail(c, r ? r : -EIO, ret);
 	ret->from = from;
@@ -278,11 +287,11 @@ static enum part_result read_batch(struct part_cursor *c, int64_t end, struct pa
 	typeof(part_batch) *get = c->flags & CURSOR_UNFILTERED ? part_batch_unfiltered
 				  : c->flags & CURSOR_STORED   ? part_batch_stored
 							       : part_batch;
-	int r = get(c->part, c->offset, &b);
+	int r = get(part_cursor_ctx(c), c->part, c->offset, &b);
 
 	/* A device may deliver at the second attempt what it has failed to read. */
 	if (r == -EIO && !c->part->far && c->offset >= part_local_start(c->part))
-		r = get(c->part, c->offset, &b);
+		r = get(part_cursor_ctx(c), c->part, c->offset, &b);
 	if (r == -EIO)
 		return pass_damage(c, end, ret);
 	if (r == -ENODATA)
@@ -299,7 +308,7 @@ static enum part_result read_next(struct part_cursor *c, struct part_reading *re
 {
 	struct be_partition *p = c->part;
 	const struct part_view *view;
-	int r = open_log(p, &ret->why);
+	int r = open_log(part_cursor_ctx(c), p, &ret->why);
 
 	if (r)
 		return fail(c, r, ret);
@@ -311,49 +320,22 @@ static enum part_result read_next(struct part_cursor *c, struct part_reading *re
 	if (c->offset < view->end)
 		return read_batch(c, MIN(view->end, c->stop), ret);
 	if (c->flags & CURSOR_TO_COMMITTED)
-		r = confirm_end(p, &ret->why);
+		r = confirm_end(part_cursor_ctx(c), p, &ret->why);
 	else if (c->stop < INT64_MAX)
 		r = -ENODATA;
 	return r ? fail(c, r, ret) : advance(c, c->offset, READ_END, ret);
 }
 
-/* The settings of struct parts that a read replaces. */
-struct outer {
-	uint64_t since;
-	bool may_block;
-};
-
-static struct outer enter(struct part_cursor *c)
-{
-	struct parts *all = all_of(c);
-
-	if (!c->since)
-		c->since = parts_since(all);
-	return (struct outer){
-		.since = parts_begin(all, c->since),
-		.may_block = part_may_block(all, !all->disk->nowait || part_cursor_must_block(c)),
-	};
-}
-
-static void leave(const struct part_cursor *c, struct outer outer)
-{
-	part_may_block(all_of(c), outer.may_block);
-	parts_begin(all_of(c), outer.since);
-}
-
 enum part_result part_cursor_next(struct part_cursor *c, struct part_reading *ret)
 {
 	enum part_result result;
-	struct outer outer;
 
 	clear(c, ret);
 	if (c->offset >= c->stop)
 		return READ_END;
 	if (c->load)
 		return fail(c, -EAGAIN, ret);
-	outer = enter(c);
 	result = read_next(c, ret);
-	leave(c, outer);
 	ERGO(c->wake && ret->err, part_cursor_is_waiting(c));
 	return result;
 }
@@ -371,15 +353,13 @@ enum part_result part_cursor_key_last(struct part_cursor *c, struct be_partition
 {
 	const struct batch *b = NULL;
 	enum part_result result;
-	struct outer outer;
 	int r;
 
 	part_cursor_seek(c, p, 0, INT64_MAX);
 	result = part_cursor_open(c, ret);
 	if (result != READ_END)
 		return result;
-	outer = enter(c);
-	r = part_key_last(p, (struct record_key){ key, key_len }, &b);
+	r = part_key_last(part_cursor_ctx(c), p, (struct record_key){ key, key_len }, &b);
 	if (r == -ENODATA || r == -EOPNOTSUPP || r == -ENAMETOOLONG) {
 		result = advance(c, c->offset, READ_END, ret);
 	} else if (r) {
@@ -388,7 +368,6 @@ enum part_result part_cursor_key_last(struct part_cursor *c, struct be_partition
 		ret->batch = b;
 		result = advance(c, b->head.base_offset + 1, READ_RECORDS, ret);
 	}
-	leave(c, outer);
 	return result;
 }
 
@@ -400,7 +379,7 @@ static void on_synced(struct completion *token, int err, const struct be_why *wh
 	on_loaded(token, err, why);
 	if (!c)
 		return;
-	c->since = 0;
+	c->read.since = 0;
 	if (err)
 		pause_for(c, UNREACHABLE_MS);
 	else
@@ -433,15 +412,13 @@ int part_cursor_require_synced(struct part_cursor *c, const struct part_reading 
 
 enum part_result part_cursor_open(struct part_cursor *c, struct part_reading *ret)
 {
-	struct outer outer = enter(c);
 	enum part_result result;
 	int r;
 
 	clear(c, ret);
-	r = c->load ? -EAGAIN : open_log(c->part, &ret->why);
+	r = c->load ? -EAGAIN : open_log(part_cursor_ctx(c), c->part, &ret->why);
 	if (!r && c->flags & CURSOR_TO_COMMITTED)
-		r = confirm_end(c->part, &ret->why);
+		r = confirm_end(part_cursor_ctx(c), c->part, &ret->why);
 	result = r ? fail(c, r, ret) : READ_END;
-	leave(c, outer);
 	return result;
 }

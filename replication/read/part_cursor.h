@@ -7,11 +7,8 @@
  * missing data or pauses, and calls `wake` when the next attempt is due. It remembers when the read
  * began, so that the next attempt accepts the response of another broker.
  *
- * A cursor without that function belongs to a request or a load that is retried as a whole. After
- * READ_NOT_YET, its owner waits with part_fetch().
- *
- * A read blocks on the disk if part_may_block() allows that, or if loading in the background has
- * not helped.
+ * A cursor without that function belongs to a request or a load that is retried as a whole. Its
+ * owner may set `request`, and then waits with part_fetch() after READ_NOT_YET.
  */
 #ifndef TOPICFS_REPLICATION_PART_CURSOR_H
 #define TOPICFS_REPLICATION_PART_CURSOR_H
@@ -61,25 +58,29 @@ enum part_cursor_flags {
 	CURSOR_STORED = 4,
 	/* For a search that must find every batch that was appended. See part_erase.h. */
 	CURSOR_UNFILTERED = 8,
+	/* It waits for the disk only if loading in the background has not helped. */
+	CURSOR_NONBLOCKING = 16,
 };
 
 struct cursor_load;
 
 struct part_cursor {
 	struct be_partition *part;
-	int64_t offset; /* the next one to read */
-	int64_t stop;	/* INT64_MAX: the end of the log */
-	int64_t due_ms; /* monotonic; the end of the pause */
+	int64_t offset;		  /* the next one to read */
+	int64_t stop;		  /* INT64_MAX: the end of the log */
+	int64_t due_ms;		  /* monotonic; the end of the pause */
+	struct read_ctx *request; /* replaces the cursor's own context, or is NULL */
+	uint8_t flags;		  /* may change between reads */
 
 	/* Private. */
 	void (*wake)(struct part_cursor *c);
 	struct list link; /* in the list of pauses */
 	struct timer pause;
 	struct cursor_load *load; /* the load or sync in flight, or NULL */
-	uint64_t since;		  /* parts_since() when the read began; 0: it has not */
+	struct read_ctx read;	  /* its `since` is 0 until the read has begun */
 	int64_t behind_ms;	  /* monotonic; since when the view lags; -1: it does not */
 	int64_t synced_end;	  /* all in-sync replicas have synced the records before it */
-	uint8_t flags, miss_cnt;
+	uint8_t miss_cnt;
 	uint8_t stall; /* READ_UNAVAILABLE or READ_DAMAGED until it advances; otherwise 0 */
 };
 
@@ -109,7 +110,9 @@ enum part_result part_cursor_key_last(struct part_cursor *c, struct be_partition
 MUST_CHECK int part_cursor_require_synced(struct part_cursor *c, const struct part_reading *got);
 /* Makes part_view() valid, and with CURSOR_TO_COMMITTED also current. READ_END is success. */
 enum part_result part_cursor_open(struct part_cursor *c, struct part_reading *ret);
-/* Handles the error of another call of part.h on the cursor's partition like that of a read. */
+/* The context for another call of part.h on the cursor's partition. */
+struct read_ctx *part_cursor_ctx(struct part_cursor *c);
+/* Handles the error of such a call like that of a read. */
 enum part_result part_cursor_fail(struct part_cursor *c, int err, struct part_reading *ret);
 
 /* Whether `wake` will be called. A read during a pause is allowed. */
@@ -124,9 +127,11 @@ void part_cursor_cancel(struct part_cursor *c);
 
 /* Like plog_read_run(), for the committed records in the local log. If it appends nothing, read
  * with a cursor. */
-void part_read_run(struct be_partition *p, struct stored_run *run, struct buf *out);
+void part_read_run(struct read_ctx *rc, struct be_partition *p, struct stored_run *run,
+		   struct buf *out);
 /* The same for plog_find_range(). */
-bool part_find_range(struct be_partition *p, struct stored_run *run, struct stored_range *ret);
+bool part_find_range(struct read_ctx *rc, struct be_partition *p, struct stored_run *run,
+		     struct stored_range *ret);
 
 /* Whether another replica may still repair corruption in the partition. */
 bool part_may_repair(const struct be_partition *p);

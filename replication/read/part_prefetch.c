@@ -11,16 +11,14 @@
 void part_prefetch(struct part_replica *pr)
 {
 	struct parts *all = pr->part->topic->all;
+	struct read_ctx rc = { .miss = MISS_DISK };
 
-	/* Wait for the disk, whatever caused an earlier request's -EAGAIN. */
-	parts_miss(all, NULL, NULL, false);
-	pr->is_cold = replica_wait_begin(pr, part_fetch(all, &pr->read_wait.done));
+	pr->is_cold = replica_wait_begin(pr, part_fetch(&rc, all, &pr->read_wait.done));
 }
 
 /* The caller's own lookup reports any other error. */
-static bool end_lookup(struct part_replica *pr, int err, bool could_block)
+static bool end_lookup(struct part_replica *pr, int err)
 {
-	part_may_block(pr->part->topic->all, could_block);
 	if (err != -EAGAIN)
 		return true;
 	if (!pr->is_cold && ++pr->miss_cnt % DISK_MISSES_MAX)
@@ -30,22 +28,22 @@ static bool end_lookup(struct part_replica *pr, int err, bool could_block)
 
 bool part_prefetch_last_epoch(struct part_replica *pr)
 {
-	bool could_block = part_may_block(pr->part->topic->all, false);
 	struct plog *log = pr->part->log;
 	int32_t epoch;
 
-	return end_lookup(pr, plog_epoch_before(log, log->next_offset, &epoch), could_block);
+	return end_lookup(pr, READ_STORE(&(struct read_ctx){}, pr->part,
+					 plog_epoch_before(log, log->next_offset, &epoch)));
 }
 
 bool part_prefetch_offset(struct part_replica *pr, int64_t offset)
 {
-	bool could_block = part_may_block(pr->part->topic->all, false);
 	uint64_t pos;
-	int err = plog_offset_to_pos(pr->part->log, offset, &pos);
+	int err = READ_STORE(&(struct read_ctx){}, pr->part,
+			     plog_offset_to_pos(pr->part->log, offset, &pos));
 
 	if (!err)
 		pr->miss_cnt = 0;
-	return end_lookup(pr, err, could_block);
+	return end_lookup(pr, err);
 }
 
 /* `base` is the total length of the log's earlier files. Returns the total with this one. */

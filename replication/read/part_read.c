@@ -8,6 +8,7 @@
 #include "replication/read/part_cursor.h"
 #include "replication/replica/part_replica.h"
 #include "replication/tier/part_tier.h"
+#include "replication/tier/part_tier_log.h"
 #include "store/jobs/erase.h"
 #include "store/log/segment.h"
 #include "store/replica/copy.h"
@@ -81,53 +82,54 @@ static bool is_remote_pos(struct be_partition *p, uint64_t pos)
 }
 
 /* A remote read with a single result. */
-static int query_remote(struct be_partition *p, enum look_what what, int64_t a, int64_t b,
-			int64_t *ret)
+static int query_remote(struct read_ctx *rc, struct be_partition *p, enum look_what what, int64_t a,
+			int64_t b, int64_t *ret)
 {
 	int64_t v[5] = { a, b }, results[3] = { 0 };
-	int r = part_far_look(p, what, v, results);
+	int r = part_far_look(rc, p, what, v, results);
 
 	if (!r)
 		*ret = results[0];
 	return r;
 }
 
-int part_pos_of(struct be_partition *p, int64_t offset, uint64_t *ret_pos)
+int part_pos_of(struct read_ctx *rc, struct be_partition *p, int64_t offset, uint64_t *ret_pos)
 {
 	/* The local log also knows where its last record ends. */
 	if (is_remote_offset(p, offset) && is_remote_offset(p, offset - 1))
-		return query_remote(p, LOOK_POS_OF, offset, 0, (int64_t *)ret_pos);
+		return query_remote(rc, p, LOOK_POS_OF, offset, 0, (int64_t *)ret_pos);
 	if (is_deleted(p, offset))
 		return -ESTALE;
 	if (is_cold(p, offset)) {
-		int r = tier_read_pos_of(reader_of(p), offset, ret_pos);
+		int r = READ_BUCKET(rc, p, tier_read_pos_of(reader_of(p), offset, ret_pos));
 
 		if (r != -ENODATA)
-			return part_tier_result(p, r);
+			return r;
 		offset = p->log->start_offset;
 	}
 	if (reader_of(p) && offset == part_view(p)->end) {
 		*ret_pos = part_view(p)->end_pos;
 		return 0;
 	}
-	return offset > end_of(p) ? -ENODATA : plog_offset_to_pos(p->log, offset, ret_pos);
+	return offset > end_of(p) ? -ENODATA
+				  : READ_STORE(rc, p, plog_offset_to_pos(p->log, offset, ret_pos));
 }
 
-int part_offset_at(struct be_partition *p, uint64_t pos, int64_t *ret_offset)
+int part_offset_at(struct read_ctx *rc, struct be_partition *p, uint64_t pos, int64_t *ret_offset)
 {
 	int r;
 
 	if (is_remote_pos(p, pos))
-		return query_remote(p, LOOK_OFFSET_AT, (int64_t)pos, 0, ret_offset);
+		return query_remote(rc, p, LOOK_OFFSET_AT, (int64_t)pos, 0, ret_offset);
 	if (reader_of(p) && pos < part_view(p)->start_pos)
 		return -ESTALE;
 	if (is_cold_pos(p, pos)) {
-		r = tier_read_offset_at(reader_of(p), pos, ret_offset);
+		r = READ_BUCKET(rc, p, tier_read_offset_at(reader_of(p), pos, ret_offset));
 		if (r != -ENODATA)
-			return part_tier_result(p, r);
+			return r;
 		pos = p->log->start_pos;
 	}
-	r = plog_pos_to_offset(p->log, pos, ret_offset);
+	r = READ_STORE(rc, p, plog_pos_to_offset(p->log, pos, ret_offset));
 	/* The skips at the end of the view have its position, and may not be committed. */
 	if (!r)
 		*ret_offset = MIN(*ret_offset, end_of(p));
@@ -135,44 +137,47 @@ int part_offset_at(struct be_partition *p, uint64_t pos, int64_t *ret_offset)
 }
 
 /* Searches the cold records from *off on. -ENODATA: the search continues in the local log. */
-static int find_cold_time(struct be_partition *p, const struct time_span *t, bool inside,
-			  int64_t stop, int64_t *off)
+static int find_cold_time(struct read_ctx *rc, struct be_partition *p, const struct time_span *t,
+			  bool inside, int64_t stop, int64_t *off)
 {
 	if (is_deleted(p, *off))
 		*off = part_view(p)->start;
 	if (!is_cold(p, *off))
 		return -ENODATA;
-	return part_tier_result(p, tier_read_find_time(reader_of(p), t, inside,
-						       MIN(stop, p->log->start_offset), off));
+	return READ_BUCKET(
+		rc, p,
+		tier_read_find_time(reader_of(p), t, inside, MIN(stop, p->log->start_offset), off));
 }
 
-int part_offset_of_time(struct be_partition *p, int64_t ts_ms, int64_t *ret_offset)
+int part_offset_of_time(struct read_ctx *rc, struct be_partition *p, int64_t ts_ms,
+			int64_t *ret_offset)
 {
 	const struct time_span t = { ts_ms, INT64_MAX };
 	int64_t off = 0;
 	int r;
 
 	if (p->far)
-		return query_remote(p, LOOK_OFFSET_OF_TIME, ts_ms, 0, ret_offset);
-	r = find_cold_time(p, &t, true, INT64_MAX, &off);
+		return query_remote(rc, p, LOOK_OFFSET_OF_TIME, ts_ms, 0, ret_offset);
+	r = find_cold_time(rc, p, &t, true, INT64_MAX, &off);
 	if (r == -ENODATA)
-		r = plog_time_to_offset(p->log, ts_ms, &off);
+		r = READ_STORE(rc, p, plog_time_to_offset(p->log, ts_ms, &off));
 	if (!r && is_deleted(p, off))
-		r = plog_find_time(p->log, &t, true, part_view(p)->start, part_view(p)->end,
-				   UINT64_MAX, &off);
+		r = READ_STORE(rc, p,
+			       plog_find_time(p->log, &t, true, part_view(p)->start,
+					      part_view(p)->end, UINT64_MAX, &off));
 	if (!r)
 		*ret_offset = MIN(off, end_of(p));
 	return r;
 }
 
-int part_find_time(struct be_partition *p, const struct time_span *t, bool inside, int64_t off,
-		   int64_t stop, uint64_t work_max, int64_t *ret_off)
+int part_find_time(struct read_ctx *rc, struct be_partition *p, const struct time_span *t,
+		   bool inside, int64_t off, int64_t stop, uint64_t work_max, int64_t *ret_off)
 {
 	int64_t v[5] = { t->from_ms, t->to_ms, inside, off, stop }, results[3] = { 0 };
 	int r;
 
 	if (p->far) {
-		r = part_far_look(p, LOOK_FIND_TIME, v, results);
+		r = part_far_look(rc, p, LOOK_FIND_TIME, v, results);
 		if (!r || r == -EINPROGRESS)
 			*ret_off = results[0];
 		return r;
@@ -180,7 +185,7 @@ int part_find_time(struct be_partition *p, const struct time_span *t, bool insid
 	if (p->tier) {
 		unsigned step_cnt = p->tier->reader.step_cnt;
 
-		r = find_cold_time(p, t, inside, stop, &off);
+		r = find_cold_time(rc, p, t, inside, stop, &off);
 		if (r == -EAGAIN && p->tier->reader.step_cnt - step_cnt > SEARCH_STEPS_MAX)
 			r = -EINPROGRESS;
 		if (!r || r == -EINPROGRESS)
@@ -190,13 +195,13 @@ int part_find_time(struct be_partition *p, const struct time_span *t, bool insid
 		off = is_cold(p, v[3]) || is_deleted(p, v[3]) ? part_local_start(p) : off;
 		work_max -= MIN(work_max, tier_cache_work(p->topic->all->cache));
 	}
-	return plog_find_time(p->log, t, inside, off, stop, work_max, ret_off);
+	return READ_STORE(rc, p, plog_find_time(p->log, t, inside, off, stop, work_max, ret_off));
 }
 
-static int cut_locally(struct be_partition *p, uint64_t from, int64_t from_off, uint64_t to,
-		       struct batch_cut *ret)
+static int cut_locally(struct read_ctx *rc, struct be_partition *p, uint64_t from, int64_t from_off,
+		       uint64_t to, struct batch_cut *ret)
 {
-	int r = plog_cut(p->log, from, from_off, to, ret);
+	int r = READ_STORE(rc, p, plog_cut(p->log, from, from_off, to, ret));
 
 	/* A consumer must not commit past skips that a failover can still replace with records. */
 	if (!r)
@@ -204,26 +209,27 @@ static int cut_locally(struct be_partition *p, uint64_t from, int64_t from_off, 
 	return r;
 }
 
-int part_cut(struct be_partition *p, uint64_t from, int64_t from_off, uint64_t to,
-	     struct batch_cut *ret)
+int part_cut(struct read_ctx *rc, struct be_partition *p, uint64_t from, int64_t from_off,
+	     uint64_t to, struct batch_cut *ret)
 {
 	int64_t v[5] = { (int64_t)from, from_off, (int64_t)to }, results[3] = { 0 };
 	int r;
 
 	if (p->far) {
-		r = part_far_look(p, LOOK_CUT, v, results);
+		r = part_far_look(rc, p, LOOK_CUT, v, results);
 		if (!r)
 			*ret = (struct batch_cut){ (uint64_t)results[0], results[1], results[2] };
 		return r;
 	}
 	if (!reader_of(p) || from >= p->log->start_pos)
-		return cut_locally(p, from, from_off, to, ret);
+		return cut_locally(rc, p, from, from_off, to, ret);
 	if (to > p->log->start_pos)
-		return cut_locally(p, p->log->start_pos, p->log->start_offset, to, ret);
-	r = to < p->log->start_pos ? tier_read_cut(reader_of(p), from, from_off, to, ret)
-				   : -ENODATA;
+		return cut_locally(rc, p, p->log->start_pos, p->log->start_offset, to, ret);
+	r = to < p->log->start_pos
+		    ? READ_BUCKET(rc, p, tier_read_cut(reader_of(p), from, from_off, to, ret))
+		    : -ENODATA;
 	if (r != -ENODATA)
-		return part_tier_result(p, r);
+		return r;
 	*ret = (struct batch_cut){ .pos = to, .off = p->log->start_offset };
 	return 0;
 }
@@ -241,7 +247,8 @@ int64_t part_cold_end(struct be_partition *p)
 	return p->far || !p->is_open ? part_remote(p)->end : part_local_start(p);
 }
 
-int part_record(struct be_partition *p, int64_t offset, struct part_record *ret)
+int part_record(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+		struct part_record *ret)
 {
 	const struct batch *b;
 	struct tier_record t;
@@ -249,14 +256,14 @@ int part_record(struct be_partition *p, int64_t offset, struct part_record *ret)
 
 	/* Unlike a batch, this result stays cached while a request looks up many of them. */
 	if (is_cold(p, offset)) {
-		r = tier_read_record(reader_of(p), offset, &t);
+		r = READ_BUCKET(rc, p, tier_read_record(reader_of(p), offset, &t));
 		if (!r)
 			*ret = (struct part_record){ t.offset, t.timestamp_ms, t.leader_epoch };
 		if (r != -ENODATA)
-			return part_tier_result(p, r);
+			return r;
 		offset = p->log->start_offset;
 	}
-	r = offset < part_view(p)->end ? part_batch(p, offset, &b) : -ENODATA;
+	r = offset < part_view(p)->end ? part_batch(rc, p, offset, &b) : -ENODATA;
 	if (r)
 		return r;
 	offset = MAX(offset, b->head.base_offset);
@@ -271,68 +278,75 @@ static int take_epochs(void *ret, const struct batch_head *h)
 	return 1;
 }
 
-int part_epochs(struct be_partition *p, int64_t offset, struct batch_epochs *ret)
+int part_epochs(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+		struct batch_epochs *ret)
 {
 	int r;
 
 	if (p->far)
-		return part_far_epochs(p, offset, ret);
+		return part_far_epochs(rc, p, offset, ret);
 	if (offset < part_view(p)->start)
 		return -ESTALE;
 	if (is_cold(p, offset)) {
-		r = tier_read_epochs(reader_of(p), offset, ret);
+		r = READ_BUCKET(rc, p, tier_read_epochs(reader_of(p), offset, ret));
 		if (r != -ENODATA)
-			return part_tier_result(p, r);
+			return r;
 		offset = p->log->start_offset;
 	}
-	r = offset < part_view(p)->end ? plog_walk_heads(p->log, offset, take_epochs, ret) : 0;
+	r = offset < part_view(p)->end
+		    ? READ_STORE(rc, p, plog_walk_heads(p->log, offset, take_epochs, ret))
+		    : 0;
 	if (r < 0)
 		return r;
 	return r && ret->start < part_view(p)->end ? 0 : -ENODATA;
 }
 
-static int epoch_before(struct be_partition *p, int64_t offset, int32_t *ret)
+static int epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t offset, int32_t *ret)
 {
 	struct batch_epochs rec = { .leader_epoch = -1 };
 	int r = 0;
 
 	if (!is_cold(p, offset - 1))
-		return plog_epoch_before(p->log, offset, ret);
+		return READ_STORE(rc, p, plog_epoch_before(p->log, offset, ret));
 	if (offset == part_remote(p)->end)
 		rec.leader_epoch = part_remote(p)->last_epoch;
 	else
-		r = part_epochs(p, offset - 1, &rec);
+		r = part_epochs(rc, p, offset - 1, &rec);
 	if (r && r != -ENODATA)
 		return r;
 	*ret = rec.leader_epoch;
 	return 0;
 }
 
-int part_epoch_end(struct be_partition *p, int32_t epoch, int32_t *ret_epoch, int64_t *ret_end)
+int part_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t epoch, int32_t *ret_epoch,
+		   int64_t *ret_end)
 {
-	int r = p->far ? -ENODATA : plog_epoch_end(p->log, epoch, ret_epoch, ret_end);
+	int r = p->far ? -ENODATA
+		       : READ_STORE(rc, p, plog_epoch_end(p->log, epoch, ret_epoch, ret_end));
 
 	if (r || *ret_end > p->log->start_offset || !is_cold(p, p->log->start_offset - 1))
 		return r;
-	r = tier_read_epoch_end(reader_of(p), epoch, ret_epoch, ret_end);
+	r = READ_BUCKET(rc, p, tier_read_epoch_end(reader_of(p), epoch, ret_epoch, ret_end));
 	if (r == -ENODATA)
 		*ret_epoch = part_remote(p)->last_epoch;
-	return r == -ENODATA ? 0 : part_tier_result(p, r);
+	return r == -ENODATA ? 0 : r;
 }
 
-int part_epoch_before(struct be_partition *p, int64_t offset, int32_t *ret)
+int part_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t offset, int32_t *ret)
 {
-	return p->replica && !p->far ? epoch_before(p, offset, ret) : -ENODATA;
+	return p->replica && !p->far ? epoch_before(rc, p, offset, ret) : -ENODATA;
 }
 
-int part_find_lost(struct be_partition *p, int64_t offset, int32_t epoch, int64_t *ret_from)
+int part_find_lost(struct read_ctx *rc, struct be_partition *p, int64_t offset, int32_t epoch,
+		   int64_t *ret_from)
 {
 	int32_t found;
-	int r = p->replica && !p->far ? epoch_before(p, MIN(offset, p->log->next_offset), &found)
-				      : -ENODATA;
+	int r = p->replica && !p->far
+			? epoch_before(rc, p, MIN(offset, p->log->next_offset), &found)
+			: -ENODATA;
 
 	if (r || found > epoch)
-		return r ? r : part_epoch_end(p, epoch, &found, ret_from);
+		return r ? r : part_epoch_end(rc, p, epoch, &found, ret_from);
 	*ret_from = INT64_MAX;
 	return 0;
 }
@@ -342,7 +356,8 @@ uint64_t parts_far_leaders(const struct parts *all)
 	return all->far_leaders;
 }
 
-int part_far_kept(struct be_partition *p, int64_t offset, int32_t epoch, int64_t *ret)
+int part_far_kept(struct read_ctx *rc, struct be_partition *p, int64_t offset, int32_t epoch,
+		  int64_t *ret)
 {
 	int64_t from = MIN(offset, part_far_view(p)->end), off = from;
 	struct batch_epochs b;
@@ -351,7 +366,7 @@ int part_far_kept(struct be_partition *p, int64_t offset, int32_t epoch, int64_t
 	if (part_far_epoch(p) <= epoch)
 		return 0;
 	while (off > part_far_view(p)->start) {
-		int r = part_far_epochs(p, off - 1, &b);
+		int r = part_far_epochs(rc, p, off - 1, &b);
 
 		if (r)
 			return r;
@@ -380,8 +395,8 @@ int64_t part_rewrite_cnt(const struct be_partition *p)
 	       (p->tier ? part_remote(p)->rewrite_cnt : 0);
 }
 
-static int back_in_both_tiers(struct be_partition *p, int64_t offset, int64_t n,
-			      typeof(plog_back) *back_locally, int64_t *ret_offset,
+static int back_in_both_tiers(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			      int64_t n, typeof(plog_back) *back_locally, int64_t *ret_offset,
 			      int64_t *ret_cnt)
 {
 	int64_t start = part_local_start(p), at = offset, cnt = 0, left;
@@ -391,11 +406,11 @@ static int back_in_both_tiers(struct be_partition *p, int64_t offset, int64_t n,
 	/* The count must stop at deleted records that the log still has. */
 	p->log->start_offset = start;
 	if (offset > start)
-		r = back_locally(p->log, offset, n, &at, &cnt);
+		r = READ_STORE(rc, p, back_locally(p->log, offset, n, &at, &cnt));
 	p->log->start_offset = log_start;
 	left = n - cnt;
 	if (!r && left > 0 && is_cold(p, cold - 1))
-		r = part_tier_result(p, tier_read_back(reader_of(p), &cold, &left));
+		r = READ_BUCKET(rc, p, tier_read_back(reader_of(p), &cold, &left));
 	if (r)
 		return r;
 	*ret_offset = left < n - cnt ? cold : MAX(at, part_view(p)->start);
@@ -404,15 +419,15 @@ static int back_in_both_tiers(struct be_partition *p, int64_t offset, int64_t n,
 }
 
 /* The bucket's manifests do not tell skips from gaps, so its skips never count. */
-static int back(struct be_partition *p, int64_t offset, int64_t n, bool counts_skips,
-		int64_t *ret_offset, int64_t *ret_cnt)
+static int back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t n,
+		bool counts_skips, int64_t *ret_offset, int64_t *ret_cnt)
 {
 	typeof(plog_back) *back_locally = counts_skips ? plog_back_offsets : plog_back;
 	int64_t v[5] = { offset, n, counts_skips }, results[3] = { 0 };
 	int r;
 
 	if (p->far) {
-		r = part_far_look(p, LOOK_BACK, v, results);
+		r = part_far_look(rc, p, LOOK_BACK, v, results);
 		if (!r) {
 			*ret_offset = results[0];
 			*ret_cnt = results[1];
@@ -420,12 +435,12 @@ static int back(struct be_partition *p, int64_t offset, int64_t n, bool counts_s
 		return r;
 	}
 	if (p->tier)
-		return back_in_both_tiers(p, offset, n, back_locally, ret_offset, ret_cnt);
-	return back_locally(p->log, offset, n, ret_offset, ret_cnt);
+		return back_in_both_tiers(rc, p, offset, n, back_locally, ret_offset, ret_cnt);
+	return READ_STORE(rc, p, back_locally(p->log, offset, n, ret_offset, ret_cnt));
 }
 
-int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
-	      int64_t *ret_cnt)
+int part_back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t n,
+	      int64_t *ret_offset, int64_t *ret_cnt)
 {
 	const bool filters = !p->far && part_hidden_end(p) && n <= BACK_EXACT_MAX;
 	int64_t cnt, hidden_cnt = 0;
@@ -433,9 +448,9 @@ int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_of
 
 	*ret_cnt = 0;
 	do {
-		r = back(p, offset, n - *ret_cnt, false, ret_offset, &cnt);
+		r = back(rc, p, offset, n - *ret_cnt, false, ret_offset, &cnt);
 		if (!r && filters)
-			r = part_count_hidden(p, *ret_offset, offset, &hidden_cnt);
+			r = part_count_hidden(rc, p, *ret_offset, offset, &hidden_cnt);
 		if (r)
 			return r;
 		*ret_cnt += cnt - hidden_cnt;
@@ -444,10 +459,10 @@ int part_back(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_of
 	return 0;
 }
 
-int part_back_offsets(struct be_partition *p, int64_t offset, int64_t n, int64_t *ret_offset,
-		      int64_t *ret_cnt)
+int part_back_offsets(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t n,
+		      int64_t *ret_offset, int64_t *ret_cnt)
 {
-	return back(p, offset, n, true, ret_offset, ret_cnt);
+	return back(rc, p, offset, n, true, ret_offset, ret_cnt);
 }
 
 /* Whether the last committed offset is in the active segment, and that has neither gaps nor skips.
@@ -462,15 +477,13 @@ static bool ends_with_record(struct be_partition *p)
 
 static bool is_drained(struct be_partition *p, int64_t offset, bool may_block)
 {
+	struct read_ctx *rc = &(struct read_ctx){ .may_block = may_block };
 	int64_t end = part_view(p)->end, last, cnt;
-	bool was;
 	int r;
 
 	if (ends_with_record(p))
 		return offset >= end;
-	was = part_may_block(p->topic->all, may_block);
-	r = plog_back(p->log, end, 1, &last, &cnt);
-	part_may_block(p->topic->all, was);
+	r = READ_STORE(rc, p, plog_back(p->log, end, 1, &last, &cnt));
 	/* The lag must not cause a request, so cold records count as present. */
 	return !r && (cnt ? last < offset : !is_cold(p, offset));
 }
@@ -506,7 +519,7 @@ static void take_extent(const struct plog_extent *e, struct part_bytes *ret)
 }
 
 /* For a position before the local log start or the view's start. */
-static int tiered_bytes(struct be_partition *p, uint64_t pos, size_t max_len,
+static int tiered_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t max_len,
 			struct part_bytes *ret, uint64_t *ret_next)
 {
 	struct tier_reader *reader = reader_of(p);
@@ -516,7 +529,8 @@ static int tiered_bytes(struct be_partition *p, uint64_t pos, size_t max_len,
 	int r;
 
 	/* A reader may still hold the evicted segment. */
-	if (pos < p->log->start_pos && !plog_extent(p->log, pos, max_len, &e, ret_next)) {
+	if (pos < p->log->start_pos &&
+	    !READ_STORE(rc, p, plog_extent(p->log, pos, max_len, &e, ret_next))) {
 		take_extent(&e, ret);
 		return 0;
 	}
@@ -524,7 +538,7 @@ static int tiered_bytes(struct be_partition *p, uint64_t pos, size_t max_len,
 	if (pos < *ret_next)
 		return -ESTALE;
 	*ret_next = p->log->start_pos;
-	r = tier_read_bytes(reader, pos, max_len, &mem, &len, ret_next);
+	r = READ_BUCKET(rc, p, tier_read_bytes(reader, pos, max_len, &mem, &len, ret_next));
 	if (!r)
 		*ret = (struct part_bytes){ .mem = mem,
 					    .file = ~reader->serial,
@@ -532,11 +546,11 @@ static int tiered_bytes(struct be_partition *p, uint64_t pos, size_t max_len,
 					    .fd = -1,
 					    .file_pos = pos,
 					    .len = (size_t)MIN(len, p->log->start_pos - pos) };
-	return r == -ENODATA ? -ENXIO : part_tier_result(p, r);
+	return r == -ENODATA ? -ENXIO : r;
 }
 
-int part_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part_bytes *ret,
-	       uint64_t *ret_next)
+int part_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t max_len,
+	       struct part_bytes *ret, uint64_t *ret_next)
 {
 	uint64_t end = end_pos_of(p);
 	struct plog_extent e;
@@ -544,37 +558,39 @@ int part_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part
 
 	r = part_check_erasures(p);
 	if (r || is_remote_pos(p, pos))
-		return r ?: part_far_bytes(p, pos, max_len, ret, ret_next);
+		return r ?: part_far_bytes(rc, p, pos, max_len, ret, ret_next);
 	if (p->erasures)
 		store_withdraw_segments(p->log);
 	if (part_hidden_end(p) && pos >= part_view(p)->start_pos && pos < part_view(p)->end_pos)
-		r = part_visible_bytes(p, pos, &max_len, ret_next);
+		r = part_visible_bytes(rc, p, pos, &max_len, ret_next);
 	if (r)
 		return r;
 	if (p->far)
 		end = MIN(end, part_view(p)->end_pos);
 	if (reader_of(p) && pos < MAX(p->log->start_pos, part_view(p)->start_pos))
-		return tiered_bytes(p, pos, max_len, ret, ret_next);
+		return tiered_bytes(rc, p, pos, max_len, ret, ret_next);
 	if (pos >= end)
 		return -ENODATA;
-	r = plog_extent(p->log, pos, (size_t)MIN(max_len, end - pos), &e, ret_next);
+	r = READ_STORE(rc, p,
+		       plog_extent(p->log, pos, (size_t)MIN(max_len, end - pos), &e, ret_next));
 	if (!r)
 		take_extent(&e, ret);
 	return r;
 }
 
-int part_held_bytes(struct segment *seg, uint64_t pos, size_t max_len, struct part_bytes *ret)
+int part_held_bytes(struct read_ctx *rc, struct segment *seg, uint64_t pos, size_t max_len,
+		    struct part_bytes *ret)
 {
 	const struct be_partition *p = seg->plog->owner;
 	struct plog_extent e;
-	int r = p->erasures ? -ENXIO : plog_extent_held(seg, pos, max_len, &e);
+	int r = p->erasures ? -ENXIO : READ_STORE(rc, p, plog_extent_held(seg, pos, max_len, &e));
 
 	if (!r)
 		take_extent(&e, ret);
 	return r;
 }
 
-int part_copy(const struct part_bytes *b, void *buf)
+int part_copy(struct read_ctx *rc, const struct part_bytes *b, void *buf)
 {
 	struct plog_extent e = {
 		.seg = b->seg, .fd = b->fd, .file_pos = b->file_pos, .len = b->len
@@ -584,15 +600,16 @@ int part_copy(const struct part_bytes *b, void *buf)
 		memcpy(buf, b->mem, b->len);
 		return 0;
 	}
-	return plog_extent_read(b->seg->plog, &e, buf);
+	return READ_STORE(rc, (struct be_partition *)b->seg->plog->owner,
+			  plog_extent_read(b->seg->plog, &e, buf));
 }
 
-bool part_is_warm(struct parts *all, const struct part_bytes *b)
+bool part_is_warm(struct read_ctx *rc, struct parts *all, const struct part_bytes *b)
 {
 	/* Bytes without a file descriptor are copied, and part_copy() detects a miss itself. */
 	if (b->mem || b->fd < 0 || disk_is_warm(all->disk, b->fd, b->file_pos, b->len))
 		return true;
-	parts_miss(all, NULL, NULL, false);
+	rc->miss = MISS_DISK;
 	all->disk->cold.fd = b->fd;
 	all->disk->cold.pos = b->file_pos;
 	all->disk->cold.len = b->len;
@@ -610,80 +627,86 @@ void part_unhold(struct segment *seg)
 	segment_unhold(seg);
 }
 
-static int seek_stored_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
+static int seek_stored_data(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
+			    uint64_t *ret_pos)
 {
 	int r;
 
 	if (p->tier)
 		pos = MAX(pos, part_view(p)->start_pos);
-	r = is_cold_pos(p, pos) ? tier_read_seek_data(reader_of(p), pos, ret_pos) : -ENODATA;
+	r = is_cold_pos(p, pos)
+		    ? READ_BUCKET(rc, p, tier_read_seek_data(reader_of(p), pos, ret_pos))
+		    : -ENODATA;
 	if (r != -ENODATA)
-		return part_tier_result(p, r);
-	r = pos < end_pos_of(p) ? plog_seek_data(p->log, pos, ret_pos) : -ENXIO;
+		return r;
+	r = pos < end_pos_of(p) ? READ_STORE(rc, p, plog_seek_data(p->log, pos, ret_pos)) : -ENXIO;
 	return !r && *ret_pos >= end_pos_of(p) ? -ENXIO : r;
 }
 
-int part_seek_data(struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
+int part_seek_data(struct read_ctx *rc, struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
 {
 	size_t len = 1;
 	int r;
 
 	if (p->far)
-		return query_remote(p, LOOK_SEEK_DATA, (int64_t)pos, 0, (int64_t *)ret_pos);
-	r = seek_stored_data(p, pos, ret_pos);
+		return query_remote(rc, p, LOOK_SEEK_DATA, (int64_t)pos, 0, (int64_t *)ret_pos);
+	r = seek_stored_data(rc, p, pos, ret_pos);
 	if (r || !part_hidden_end(p))
 		return r;
-	r = part_visible_bytes(p, *ret_pos, &len, ret_pos);
+	r = part_visible_bytes(rc, p, *ret_pos, &len, ret_pos);
 	return r == -ENXIO && *ret_pos < part_view(p)->end_pos ? 0 : r;
 }
 
-static int get_batch(struct be_partition *p, int64_t offset, typeof(plog_batch) *get_local,
-		     const struct batch **ret)
+static int get_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+		     typeof(plog_batch) *get_local, const struct batch **ret)
 {
 	const struct batch *b;
 	int r;
 
 	if (is_remote_offset(p, offset))
-		return part_far_batch(p, offset, ret);
+		return part_far_batch(rc, p, offset, ret);
 	if (is_deleted(p, offset))
 		return -ESTALE;
 	if (is_cold(p, offset)) {
-		r = tier_read_batch(reader_of(p), offset, ret);
+		r = READ_BUCKET(rc, p, tier_read_batch(reader_of(p), offset, ret));
 		if (r != -ENODATA)
-			return part_tier_result(p, r);
+			return r;
 		offset = p->log->start_offset;
 	}
-	r = offset < end_of(p) ? get_local(p->log, offset, &b) : -ENODATA;
+	r = offset < end_of(p) ? READ_STORE(rc, p, get_local(p->log, offset, &b)) : -ENODATA;
 	/* After a gap left by compaction, the next batch may be uncommitted. */
 	if (!r && b->head.base_offset >= end_of(p))
 		r = -ENODATA;
 	if (p->far && r && r != -EAGAIN)
-		return part_far_batch(p, offset, ret);
+		return part_far_batch(rc, p, offset, ret);
 	if (!r)
 		*ret = b;
 	return r;
 }
 
-int part_batch_unfiltered(struct be_partition *p, int64_t offset, const struct batch **ret)
+int part_batch_unfiltered(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			  const struct batch **ret)
 {
-	return get_batch(p, offset, plog_batch, ret);
+	return get_batch(rc, p, offset, plog_batch, ret);
 }
 
-static int get_visible(struct be_partition *p, int64_t offset, typeof(plog_batch) *get_local,
-		       const struct batch **ret)
+static int get_visible(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+		       typeof(plog_batch) *get_local, const struct batch **ret)
 {
 	const int r = part_check_erasures(p);
 
 	if (r)
 		return r;
 	/* A batch can start before the offset, but never spans a tombstone of an erasure. */
-	return p->erasures && offset < part_hidden_end(p) ? part_visible_batch(p, offset, ret)
-							  : get_batch(p, offset, get_local, ret);
+	return p->erasures && offset < part_hidden_end(p)
+		       ? part_visible_batch(rc, p, offset, ret)
+		       : get_batch(rc, p, offset, get_local, ret);
 }
 
-int part_batch(struct be_partition *p, int64_t offset, const struct batch **ret)
+int part_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+	       const struct batch **ret)
 {
-	return get_visible(p, offset, plog_batch, ret);
+	return get_visible(rc, p, offset, plog_batch, ret);
 }
 
 bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct batch **ret)
@@ -693,9 +716,10 @@ bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct ba
 	return may_have && offset >= part_view(p)->end && !plog_batch(p->log, offset, ret);
 }
 
-int part_batch_stored(struct be_partition *p, int64_t offset, const struct batch **ret)
+int part_batch_stored(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+		      const struct batch **ret)
 {
-	return get_visible(p, offset, plog_batch_stored, ret);
+	return get_visible(rc, p, offset, plog_batch_stored, ret);
 }
 
 /* Limits the run to the committed records. Returns false if the local log does not have it. */
@@ -708,19 +732,21 @@ static bool limit_run(struct be_partition *p, struct stored_run *run)
 	return true;
 }
 
-void part_read_run(struct be_partition *p, struct stored_run *run, struct buf *out)
+void part_read_run(struct read_ctx *rc, struct be_partition *p, struct stored_run *run,
+		   struct buf *out)
 {
 	if (limit_run(p, run))
-		plog_read_run(p->log, run, out);
+		READ_STORE(rc, p, plog_read_run(p->log, run, out), 0);
 }
 
-bool part_find_range(struct be_partition *p, struct stored_run *run, struct stored_range *ret)
+bool part_find_range(struct read_ctx *rc, struct be_partition *p, struct stored_run *run,
+		     struct stored_range *ret)
 {
 	struct disk *d = p->topic->all->disk;
 	bool is_found;
 
 	d->reads_pending = true;
-	is_found = limit_run(p, run) && plog_find_range(p->log, run, ret);
+	is_found = limit_run(p, run) && READ_STORE(rc, p, plog_find_range(p->log, run, ret));
 	d->reads_pending = false;
 	return is_found;
 }
@@ -731,30 +757,38 @@ void part_batch_done(struct be_partition *p, const struct batch *b)
 		plog_batch_done(p->log, b);
 }
 
-int part_export(struct be_partition *p, int64_t offset, size_t max_bytes, struct buf *out,
-		int64_t *ret_next)
+int part_export_log(struct read_ctx *rc, struct be_partition *p, int64_t offset, size_t max_bytes,
+		    struct buf *out, int64_t *ret_next)
+{
+	return READ_STORE(
+		rc, p,
+		store_export(p->topic->all->store, p->log, offset, max_bytes, out, ret_next));
+}
+
+int part_export(struct read_ctx *rc, struct be_partition *p, int64_t offset, size_t max_bytes,
+		struct buf *out, int64_t *ret_next)
 {
 	int r;
 
 	if (is_deleted(p, offset))
 		return -ESTALE;
 	if (is_cold(p, offset)) {
-		r = tier_read_export(reader_of(p), offset, out, ret_next);
+		r = READ_BUCKET(rc, p, tier_read_export(reader_of(p), offset, out, ret_next));
 		if (r != -ENODATA)
-			return part_tier_result(p, r);
+			return r;
 		offset = p->log->start_offset;
 	}
-	return store_export(p->topic->all->store, p->log, offset, max_bytes, out, ret_next);
+	return part_export_log(rc, p, offset, max_bytes, out, ret_next);
 }
 
-int part_pass_damage(struct be_partition *p, int64_t offset, int64_t *ret_from, int64_t *ret_next,
-		     const struct batch **ret)
+int part_pass_damage(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t *ret_from,
+		     int64_t *ret_next, const struct batch **ret)
 {
 	int64_t v[5] = { offset }, results[3] = { 0 };
 	int r;
 
 	if (p->far) {
-		r = part_far_look(p, LOOK_PASS_DAMAGE, v, results);
+		r = part_far_look(rc, p, LOOK_PASS_DAMAGE, v, results);
 		*ret_from = results[0];
 		*ret_next = results[1];
 		*ret = NULL;
@@ -764,11 +798,11 @@ int part_pass_damage(struct be_partition *p, int64_t offset, int64_t *ret_from, 
 		*ret = NULL;
 		*ret_from = offset;
 		*ret_next = p->log->start_offset;
-		r = tier_read_pass_damage(reader_of(p), offset, ret_next);
+		r = READ_BUCKET(rc, p, tier_read_pass_damage(reader_of(p), offset, ret_next));
 		*ret_next = MIN(*ret_next, p->log->start_offset);
-		return r == -ENODATA ? 0 : part_tier_result(p, r);
+		return r == -ENODATA ? 0 : r;
 	}
-	return plog_pass_damage(p->log, offset, ret_from, ret_next, ret);
+	return READ_STORE(rc, p, plog_pass_damage(p->log, offset, ret_from, ret_next, ret));
 }
 
 int32_t part_epoch(const struct be_partition *p)
@@ -827,11 +861,11 @@ const char *part_error(const struct be_partition *p, int err)
 		       : "";
 }
 
-bool part_defer(struct be_partition *p)
+bool part_defer(struct read_ctx *rc, struct be_partition *p)
 {
 	if (p->far)
-		return part_far_miss_is_cold(p->topic->all);
-	if (!p->tier || !parts_miss_is_tier(p->topic->all))
+		return part_far_miss_is_cold(rc);
+	if (!p->tier || rc->miss != MISS_BUCKET)
 		return false;
 	part_tier_defer(p);
 	return true;

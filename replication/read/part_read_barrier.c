@@ -65,11 +65,10 @@ static bool is_end_confirmed(const struct part_replica *pr)
 	return !part_source_is_behind(pr) && pr->is_current && part_follower_knows_end(pr);
 }
 
-static int hold(struct parts *all)
+static int hold(struct read_ctx *rc, struct parts *all)
 {
 	all->awaits_ends = true;
-	parts_miss_held(all);
-	return -EAGAIN;
+	return read_misses(rc, MISS_HELD);
 }
 
 /* Whether every broker that is needed to elect a leader and to confirm its end is running. */
@@ -96,7 +95,7 @@ static bool is_election_pending(const struct be_partition *p)
 }
 
 /* No leader confirms the end now. Unless a broker is missing, reads wait for request.timeout.ms. */
-static int await_election(struct be_partition *p)
+static int await_election(struct read_ctx *rc, struct be_partition *p)
 {
 	struct parts *all = p->topic->all;
 
@@ -110,10 +109,10 @@ static int await_election(struct be_partition *p)
 	if (!p->replica->election_due)
 		p->replica->election_due =
 			all->tended_cnt + 1 + (unsigned)(all->timeout_ms / PARTS_TEND_MS);
-	return all->tended_cnt < p->replica->election_due ? hold(all) : -EHOSTUNREACH;
+	return all->tended_cnt < p->replica->election_due ? hold(rc, all) : -EHOSTUNREACH;
 }
 
-int part_check_end(struct be_partition *p)
+int part_check_end(struct read_ctx *rc, struct be_partition *p)
 {
 	struct parts *all = p->topic->all;
 	struct part_replica *pr = p->replica;
@@ -122,12 +121,12 @@ int part_check_end(struct be_partition *p)
 	if (!pr)
 		return 0;
 	if (all->is_rejoining || part_is_offline(p))
-		return await_election(p);
+		return await_election(rc, p);
 	r = all->has_no_quorum ? all->events.check_placement(all->events.ctx, p) : 0;
 	if (r)
-		return r == -EAGAIN ? hold(all) : r;
+		return r == -EAGAIN ? hold(rc, all) : r;
 	if (p->far)
-		return part_far_is_unconfirmed(p) && !part_source_can_ask(p) ? await_election(p)
+		return part_far_is_unconfirmed(p) && !part_source_can_ask(p) ? await_election(rc, p)
 									     : 0;
 	if (!p->log || is_end_confirmed(pr))
 		return 0;
@@ -136,17 +135,17 @@ int part_check_end(struct be_partition *p)
 		return -EHOSTUNREACH;
 	if (part_state(p) != PART_ONLINE || !replica_set_can_commit(&pr->r.set)) {
 		pr->is_end_awaited = false;
-		return await_election(p);
+		return await_election(rc, p);
 	}
 	if (!pr->is_end_awaited)
 		pr->awaited_since = all->tended_cnt;
 	pr->is_end_awaited = true;
-	return has_timed_out(all, pr->awaited_since) ? -EHOSTUNREACH : hold(all);
+	return has_timed_out(all, pr->awaited_since) ? -EHOSTUNREACH : hold(rc, all);
 }
 
-int part_require_end(struct be_partition *p, struct be_why *why)
+int part_require_end(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
-	const int r = part_check_end(p);
+	const int r = part_check_end(rc, p);
 
 	if (r)
 		snprintf(why->text, sizeof(why->text),

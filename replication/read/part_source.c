@@ -83,7 +83,6 @@ bool part_source_can_ask(const struct be_partition *p)
 void part_source_size(struct part_replica *pr, struct part_size *ret)
 {
 	struct be_partition *p = pr->part;
-	bool was = part_may_block(p->topic->all, true);
 
 	/* Readers get these errors again. The first remote response replaces the size. */
 	if (part_size(p, ret))
@@ -92,7 +91,6 @@ void part_source_size(struct part_replica *pr, struct part_size *ret)
 		ret->leader_epoch = pr->r.set.epoch;
 	/* The leader that appended the last record also had the earlier ones. */
 	pr->matched_epoch = MAX(pr->matched_epoch, ret->leader_epoch);
-	part_may_block(p->topic->all, was);
 }
 
 /* Whether the local log can take over from remote reads without showing less than they did. */
@@ -252,11 +250,11 @@ const char *part_state_name(enum part_state state)
 	return names[state];
 }
 
-int part_refresh(struct be_partition *p)
+int part_refresh(struct read_ctx *rc, struct be_partition *p)
 {
 	struct be_why why;
 
 	if (!p->far || part_state(p) >= PART_STALE)
 		return 0;
-	return part_far_open(p, &why) == -EAGAIN ? -EAGAIN : 0;
+	return part_far_open(rc, p, &why) == -EAGAIN ? -EAGAIN : 0;
 }

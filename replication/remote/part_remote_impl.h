@@ -54,11 +54,12 @@ struct part_far {
 };
 
 /* Returns -EAGAIN while the request is pending. Otherwise sets *ret and returns its result. */
-MUST_CHECK int part_far_ask(struct part_far *far, const struct look *l, struct question **ret);
+MUST_CHECK int part_far_ask(struct read_ctx *rc, struct part_far *far, const struct look *l,
+			    struct question **ret);
 /* Frees a request and its response. */
 void part_far_forget(struct part_far *far, struct question *q);
 /* part_key_list() on another broker. */
-MUST_CHECK int part_far_list(struct be_partition *p, const struct key_listing *l,
-			     struct key_item *ret);
+MUST_CHECK int part_far_list(struct read_ctx *rc, struct be_partition *p,
+			     const struct key_listing *l, struct key_item *ret);
 
 #endif

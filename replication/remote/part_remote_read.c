@@ -8,8 +8,8 @@
  *
  * Bytes and batches below the view's end change only with the leader epoch, so up to
  * CACHE_BYTES_MAX of them are cached, and sequential readers get read-ahead. Any other response is
- * valid only for callers that began before the request was sent (parts_begin()). A reader therefore
- * sees every write that was acknowledged earlier, on any mount.
+ * valid only for callers that began before the request was sent (read_ctx.since). A reader
+ * therefore sees every write that was acknowledged earlier, on any mount.
  *
  * While a local reader waits for records or polls the view, one *watch* request for changes of the
  * view is always in flight.
@@ -76,8 +76,6 @@ void part_far_forget(struct part_far *far, struct question *q)
 {
 	struct parts *all = all_of(far);
 
-	if (all->far_missing == q)
-		all->far_missing = NULL;
 	if (far->decoded.source == &q->data)
 		far->decoded.source = NULL;
 	all->far_bytes -= q->data.len;
@@ -109,14 +107,14 @@ static struct question *request_new(struct part_far *far, const struct look *l)
 }
 
 /* Whether the response to q is recent enough for the current caller. */
-static bool is_fresh(const struct part_far *far, const struct question *q)
+static bool is_fresh(struct read_ctx *rc, const struct part_far *far, const struct question *q)
 {
 	/* Each read of an idle key would otherwise add an empty range that the next one follows. */
 	bool is_empty = look_has_records(q->look.what) && !q->data.len;
 	/* Only batches are filtered here, and the replica may not have known of an erasure yet. */
 	bool may_be_erased = far->part->erasures && q->look.what != LOOK_BATCHES;
 
-	return !q->round || q->round >= parts_since(all_of(far)) ||
+	return !q->round || q->round >= read_since(rc, all_of(far)) ||
 	       (has_data(q) && !is_empty && !may_be_erased && !(q->is_done && q->answer.err));
 }
 
@@ -136,14 +134,14 @@ static bool covers(const struct question *q, const struct look *l)
 }
 
 /* An error counts only if no later request has succeeded or is pending. */
-static struct question *find(const struct part_far *far, const struct look *l)
+static struct question *find(struct read_ctx *rc, const struct part_far *far, const struct look *l)
 {
 	struct question *found = NULL;
 
 	LIST_FOREACH(pos, &far->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-		if (!covers(q, l) || !is_fresh(far, q))
+		if (!covers(q, l) || !is_fresh(rc, far, q))
 			continue;
 		found = q;
 		if (!q->is_done || !q->answer.err || !has_data(q))
@@ -159,10 +157,11 @@ static void explain_timeout(struct part_far *far)
 		 far->part->topic->name, far->part->number);
 }
 
-int part_far_ask(struct part_far *far, const struct look *l, struct question **ret)
+int part_far_ask(struct read_ctx *rc, struct part_far *far, const struct look *l,
+		 struct question **ret)
 {
 	struct parts *all = all_of(far);
-	struct question *q = find(far, l);
+	struct question *q = find(rc, far, l);
 
 	if (!q && all->mono_ms < far->fail_fast_ms) {
 		explain_timeout(far);
@@ -173,8 +172,9 @@ int part_far_ask(struct part_far *far, const struct look *l, struct question **r
 	if (!q)
 		return -ENOMEM;
 	if (!q->is_done) {
-		parts_miss(all, NULL, q, false);
-		return -EAGAIN;
+		rc->part = far->part;
+		rc->request_id = q->look.id;
+		return read_misses(rc, MISS_REMOTE);
 	}
 	q->used_ms = all->mono_ms;
 	*ret = q;
@@ -186,29 +186,44 @@ int part_far_ask(struct part_far *far, const struct look *l, struct question **r
 }
 
 /* Like part_far_ask(), for a request that returns only numbers. */
-static int ask_for(struct be_partition *p, const struct look *l, int64_t *ret)
+static int ask_for(struct read_ctx *rc, struct be_partition *p, const struct look *l, int64_t *ret)
 {
 	struct question *q = NULL;
 	int r = part_wake(p);
 
 	if (!r)
-		r = part_far_ask(p->far, l, &q);
+		r = part_far_ask(rc, p->far, l, &q);
 	if (q)
 		memcpy(ret, q->answer.v, sizeof(q->answer.v));
 	return r;
 }
 
-int part_far_fetch(struct parts *all, struct completion *token)
+/* The request that the read has missed, if it is still pending. */
+static struct question *find_missed(const struct read_ctx *rc)
 {
-	struct question *q = all->far_missing;
+	if (rc->miss != MISS_REMOTE || !part_far_is_active(rc->part))
+		return NULL;
+	LIST_FOREACH(pos, &rc->part->far->requests) {
+		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-	all->far_missing = NULL;
-	return q && !q->is_done ? waiter_put(&q->waiters, token) : -ENOENT;
+		if (q->look.id == rc->request_id && !q->is_done)
+			return q;
+	}
+	return NULL;
 }
 
-bool part_far_miss_is_cold(const struct parts *all)
+struct list *part_far_waiters(const struct read_ctx *rc)
 {
-	return all->far_missing && all->far_missing->is_cold;
+	struct question *q = find_missed(rc);
+
+	return q ? &q->waiters : NULL;
+}
+
+bool part_far_miss_is_cold(const struct read_ctx *rc)
+{
+	const struct question *q = find_missed(rc);
+
+	return q && q->is_cold;
 }
 
 /* Resumes the waiters in the next round. */
@@ -331,8 +346,6 @@ void part_far_step(struct parts *all, int64_t paused_ms)
 		else if (list_is_empty(&far->requests))
 			deactivate(far);
 	}
-	/* An abandoned remote miss must not delay the next request that misses the disk. */
-	all->far_missing = NULL;
 	all->round++;
 }
 
@@ -579,7 +592,7 @@ void part_on_seen(struct be_partition *p, const struct look_answer *a, const voi
 
 /* ---- The calls of part.h ---- */
 
-int part_far_open(struct be_partition *p, struct be_why *why)
+int part_far_open(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
 	struct look l = { .what = LOOK_VIEW, .v = { -1, -1 } };
 	int r = part_wake(p);
@@ -588,13 +601,13 @@ int part_far_open(struct be_partition *p, struct be_why *why)
 
 	if (r)
 		return r;
-	if (far->has_view && far->view_round >= parts_since(all_of(far)))
+	if (far->has_view && far->view_round >= read_since(rc, all_of(far)))
 		return 0;
 	/* Like any replica that is cut off, a lagging one serves what it knows to be committed. */
 	if (p->log && far->has_view && !part_source_can_ask(p) &&
 	    far->view.end >= p->replica->acked_end)
 		return 0;
-	r = part_far_ask(far, &l, &q);
+	r = part_far_ask(rc, far, &l, &q);
 	if (r && r != -EAGAIN)
 		snprintf(why->text, sizeof(why->text), "%s", far->fault);
 	return r;
@@ -639,28 +652,29 @@ uint64_t part_far_work(const struct be_partition *p)
 	return p->far->decoded.work;
 }
 
-int part_far_look(struct be_partition *p, enum look_what what, const int64_t v[5], int64_t ret[3])
+int part_far_look(struct read_ctx *rc, struct be_partition *p, enum look_what what,
+		  const int64_t v[5], int64_t ret[3])
 {
 	struct look l = { .what = what };
 
 	memcpy(l.v, v, sizeof(l.v));
-	return ask_for(p, &l, ret);
+	return ask_for(rc, p, &l, ret);
 }
 
 /* Reads ahead if q continues a sequential read. */
-static void fetch_next(struct part_far *far, const struct question *q)
+static void fetch_next(struct read_ctx *rc, struct part_far *far, const struct question *q)
 {
 	struct look l = { .what = LOOK_BYTES, .v = { q->to, LOOK_BYTES_MAX } };
 	struct look before = { .what = LOOK_BYTES, .v = { q->from - 1 } };
-	bool is_sequential = (uint64_t)q->from == far->view.start_pos || find(far, &before);
+	bool is_sequential = (uint64_t)q->from == far->view.start_pos || find(rc, far, &before);
 
 	/* Without memory, the data is requested on demand. */
-	if (is_sequential && (uint64_t)q->to < far->view.end_pos && !find(far, &l))
+	if (is_sequential && (uint64_t)q->to < far->view.end_pos && !find(rc, far, &l))
 		(void)request_new(far, &l);
 }
 
-int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct part_bytes *ret,
-		   uint64_t *ret_next)
+int part_far_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t max_len,
+		   struct part_bytes *ret, uint64_t *ret_next)
 {
 	int r = part_wake(p);
 	struct part_far *far = p->far;
@@ -678,13 +692,13 @@ int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct 
 		*ret_next = far->view.start_pos;
 		return -ESTALE;
 	}
-	r = part_far_ask(far, &l, &q);
+	r = part_far_ask(rc, far, &l, &q);
 	if (r && q)
 		*ret_next = (uint64_t)q->answer.v[0];
 	if (r)
 		return r;
 	if (!p->erasures)
-		fetch_next(far, q);
+		fetch_next(rc, far, q);
 	*ret = (struct part_bytes){ .mem = q->data.data + (pos - (uint64_t)q->from),
 				    .file = p->replica->serial,
 				    .os_fd = -1,
@@ -696,7 +710,8 @@ int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len, struct 
 
 /* Decodes the next batch into far->decoded. With ret_epochs, it describes a batch or skip instead.
  */
-static int find_batch(struct be_partition *p, int64_t off, struct batch_epochs *ret_epochs)
+static int find_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
+		      struct batch_epochs *ret_epochs)
 {
 	int r = part_wake(p);
 	struct part_far *far = p->far;
@@ -709,11 +724,11 @@ static int find_batch(struct be_partition *p, int64_t off, struct batch_epochs *
 			return -ENODATA;
 		if (far->has_view && off < far->view.start)
 			return -ESTALE;
-		r = part_far_ask(far, &l, &q);
+		r = part_far_ask(rc, far, &l, &q);
 		/* The view has risen past the offset since that response. */
 		if (r == -ENODATA && far->has_view) {
 			part_far_forget(far, q);
-			r = part_far_ask(far, &l, &q);
+			r = part_far_ask(rc, far, &l, &q);
 		}
 		if (!r && q->data.len)
 			r = ret_epochs ? remote_batch_epochs(&q->data, off, q->to, ret_epochs)
@@ -726,18 +741,20 @@ static int find_batch(struct be_partition *p, int64_t off, struct batch_epochs *
 	return off < far->view.end ? 0 : -ENODATA;
 }
 
-int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret)
+int part_far_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
+		   const struct batch **ret)
 {
-	int r = find_batch(p, off, NULL);
+	int r = find_batch(rc, p, off, NULL);
 
 	if (!r)
 		*ret = &p->far->decoded.batch;
 	return r;
 }
 
-int part_far_epochs(struct be_partition *p, int64_t off, struct batch_epochs *ret)
+int part_far_epochs(struct read_ctx *rc, struct be_partition *p, int64_t off,
+		    struct batch_epochs *ret)
 {
-	return find_batch(p, off, ret);
+	return find_batch(rc, p, off, ret);
 }
 
 int32_t part_far_epoch(const struct be_partition *p)

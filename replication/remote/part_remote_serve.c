@@ -37,8 +37,8 @@ struct remote_read {
 	uint8_t key[];
 };
 
-static int get_bytes(struct be_partition *p, uint64_t pos, uint64_t max, struct buf *out,
-		     int64_t *ret_next)
+static int get_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, uint64_t max,
+		     struct buf *out, int64_t *ret_next)
 {
 	uint64_t next = 0;
 	int r = 0;
@@ -47,17 +47,17 @@ static int get_bytes(struct be_partition *p, uint64_t pos, uint64_t max, struct 
 	while (!r && out->len < max) {
 		struct part_bytes b;
 
-		r = part_bytes(p, pos + out->len, (size_t)(max - out->len), &b, &next);
+		r = part_bytes(rc, p, pos + out->len, (size_t)(max - out->len), &b, &next);
 		if (!r && buf_reserve(out, b.len))
 			return -ENOMEM;
 		if (!r)
-			r = part_copy(&b, out->data + out->len);
+			r = part_copy(rc, &b, out->data + out->len);
 		if (!r)
 			out->len += b.len;
 	}
 	*ret_next = (int64_t)next;
 	/* Return the bytes found so far. The next request gets the error. */
-	return out->len && (r != -EAGAIN || parts_miss_is_tier(p->topic->all)) ? 0 : r;
+	return out->len && (r != -EAGAIN || rc->miss == MISS_BUCKET) ? 0 : r;
 }
 
 static bool has_only_skips(const struct buf *export)
@@ -66,7 +66,7 @@ static bool has_only_skips(const struct buf *export)
 }
 
 /* Exports until the result contains a batch. A compacted range may contain none. */
-static int get_batches(struct be_partition *p, int64_t off, struct buf *out)
+static int get_batches(struct read_ctx *rc, struct be_partition *p, int64_t off, struct buf *out)
 {
 	struct part_record next;
 	int r;
@@ -75,30 +75,31 @@ static int get_batches(struct be_partition *p, int64_t off, struct buf *out)
 		buf_reset(out);
 		if (off >= part_view(p)->end)
 			return -ENODATA;
-		r = part_export(p, off, LOOK_BYTES_MAX, out, &off);
+		r = part_export(rc, p, off, LOOK_BYTES_MAX, out, &off);
 	} while (!r && !le32_load(out->data));
 	if (r || !has_only_skips(out) || out->len < LOOK_BYTES_MAX / 2)
 		return r;
 	/* A long run of skips is passed here, so that it takes only one request. */
-	r = part_record(p, off, &next);
+	r = part_record(rc, p, off, &next);
 	if (r && r != -ENODATA)
 		return r;
 	buf_reset(out);
-	return part_export(p, r ? part_view(p)->end - 1 : next.offset, LOOK_BYTES_MAX, out, &off);
+	return part_export(rc, p, r ? part_view(p)->end - 1 : next.offset, LOOK_BYTES_MAX, out,
+			   &off);
 }
 
-static int find_time(struct be_partition *p, const int64_t *v, int64_t *ret)
+static int find_time(struct read_ctx *rc, struct be_partition *p, const int64_t *v, int64_t *ret)
 {
 	struct time_span t = { v[0], v[1] };
 	uint64_t work_max = part_work(p) + FIND_WORK;
 
-	return part_find_time(p, &t, v[2], v[3], MIN(v[4], part_view(p)->end), work_max, ret);
+	return part_find_time(rc, p, &t, v[2], v[3], MIN(v[4], part_view(p)->end), work_max, ret);
 }
 
-static int cut(struct be_partition *p, const int64_t *v, int64_t *ret)
+static int cut(struct read_ctx *rc, struct be_partition *p, const int64_t *v, int64_t *ret)
 {
 	struct batch_cut c = { 0 };
-	int r = part_cut(p, (uint64_t)v[0], v[1], (uint64_t)v[2], &c);
+	int r = part_cut(rc, p, (uint64_t)v[0], v[1], (uint64_t)v[2], &c);
 
 	ret[0] = (int64_t)c.pos;
 	ret[1] = c.off;
@@ -106,14 +107,15 @@ static int cut(struct be_partition *p, const int64_t *v, int64_t *ret)
 	return r;
 }
 
-static int pass_damage(struct be_partition *p, int64_t off, int64_t *ret)
+static int pass_damage(struct read_ctx *rc, struct be_partition *p, int64_t off, int64_t *ret)
 {
 	const struct batch *unused = NULL;
 
-	return part_pass_damage(p, off, &ret[0], &ret[1], &unused);
+	return part_pass_damage(rc, p, off, &ret[0], &ret[1], &unused);
 }
 
-static int look(struct be_partition *p, const struct look *l, int64_t *ret, struct buf *out)
+static int look(struct read_ctx *rc, struct be_partition *p, const struct look *l, int64_t *ret,
+		struct buf *out)
 {
 	const int64_t *v = l->v;
 	uint64_t pos = 0;
@@ -125,36 +127,36 @@ static int look(struct be_partition *p, const struct look *l, int64_t *ret, stru
 	case LOOK_VIEW:
 		break;
 	case LOOK_POS_OF:
-		r = part_pos_of(p, v[0], &pos);
+		r = part_pos_of(rc, p, v[0], &pos);
 		ret[0] = (int64_t)pos;
 		break;
 	case LOOK_OFFSET_AT:
-		r = part_offset_at(p, (uint64_t)v[0], &ret[0]);
+		r = part_offset_at(rc, p, (uint64_t)v[0], &ret[0]);
 		break;
 	case LOOK_OFFSET_OF_TIME:
-		r = part_offset_of_time(p, v[0], &ret[0]);
+		r = part_offset_of_time(rc, p, v[0], &ret[0]);
 		break;
 	case LOOK_FIND_TIME:
-		r = find_time(p, v, &ret[0]);
+		r = find_time(rc, p, v, &ret[0]);
 		break;
 	case LOOK_BACK:
-		r = (v[2] ? part_back_offsets : part_back)(p, v[0], v[1], &ret[0], &ret[1]);
+		r = (v[2] ? part_back_offsets : part_back)(rc, p, v[0], v[1], &ret[0], &ret[1]);
 		break;
 	case LOOK_SEEK_DATA:
-		r = part_seek_data(p, (uint64_t)v[0], &pos);
+		r = part_seek_data(rc, p, (uint64_t)v[0], &pos);
 		ret[0] = (int64_t)pos;
 		break;
 	case LOOK_CUT:
-		r = cut(p, v, ret);
+		r = cut(rc, p, v, ret);
 		break;
 	case LOOK_PASS_DAMAGE:
-		r = pass_damage(p, v[0], ret);
+		r = pass_damage(rc, p, v[0], ret);
 		break;
 	case LOOK_BYTES:
-		r = get_bytes(p, (uint64_t)v[0], (uint64_t)v[1], out, &ret[0]);
+		r = get_bytes(rc, p, (uint64_t)v[0], (uint64_t)v[1], out, &ret[0]);
 		break;
 	case LOOK_BATCHES:
-		r = get_batches(p, v[0], out);
+		r = get_batches(rc, p, v[0], out);
 		break;
 	case LOOK_KEY_RECORDS:
 	case LOOK_KEY_LAST:
@@ -163,8 +165,7 @@ static int look(struct be_partition *p, const struct look *l, int64_t *ret, stru
 	case LOOK_PREFIX_RECORDS:
 	case LOOK_KEY_PREFIXES:
 	case LOOK_KEY_LIST:
-		parts_miss(p->topic->all, NULL, NULL, false);
-		r = key_log_look(p, part_view(p), l, ret, out);
+		r = READ_STORE(rc, p, key_log_look(p, part_view(p), l, ret, out));
 		break;
 	case LOOK_WHAT_CNT:
 		break;
@@ -236,27 +237,24 @@ static bool has_news(const struct parts *all, struct be_partition *p, const stru
 	       all->mono_ms - k->since_ms >= KEEPALIVE_MS;
 }
 
-static void prefetch(struct part_replica *pr, struct remote_read *k)
+static void prefetch(struct read_ctx *rc, struct part_replica *pr, struct remote_read *k)
 {
 	struct parts *all = pr->part->topic->all;
 
-	if (!parts_miss_is_tier(all)) {
-		/* Wait for the disk, whatever caused an earlier request's -EAGAIN. */
-		parts_miss(all, NULL, NULL, false);
-	} else if (!k->is_busy) {
+	if (rc->miss == MISS_BUCKET && !k->is_busy) {
 		k->is_busy = true;
 		respond_busy(pr->part, k);
 	}
-	k->is_cold = replica_wait_begin(pr, part_fetch(all, &pr->look_wait.done));
+	k->is_cold = replica_wait_begin(pr, part_fetch(rc, all, &pr->look_wait.done));
 	k->may_block = !k->is_cold || ++k->warm_cnt >= DISK_MISSES_MAX;
 }
 
 static void serve(struct part_replica *pr, struct remote_read *k)
 {
 	struct parts *all = pr->part->topic->all;
+	struct read_ctx rc = { .may_block = k->may_block };
 	struct look_answer a = { 0 };
 	struct buf out;
-	bool was;
 
 	buf_init(&out);
 	if (!can_serve(pr->part, &k->look)) {
@@ -270,11 +268,9 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 	}
 	if (part_sure_awaits(pr, k->promised_end) || !has_news(all, pr->part, k))
 		return;
-	was = part_may_block(all, k->may_block);
-	a.err = look(pr->part, &k->look, a.v, &out);
-	part_may_block(all, was);
+	a.err = look(&rc, pr->part, &k->look, a.v, &out);
 	if (a.err == -EAGAIN)
-		prefetch(pr, k);
+		prefetch(&rc, pr, k);
 	else if (a.err == -EBUSY)
 		k->is_busy = true;
 	else

@@ -90,7 +90,6 @@ static int export_batches(struct part_replica *pr, int64_t offset, uint32_t max_
 				    .epoch = pr->r.set.epoch,
 				    .offset = offset,
 				    .end = log->next_offset };
-	bool was;
 	int r;
 
 	if (all->exported.serial == is.serial && all->exported.epoch == is.epoch &&
@@ -99,11 +98,10 @@ static int export_batches(struct part_replica *pr, int64_t offset, uint32_t max_
 		return 0;
 	all->exported.serial = 0;
 	buf_reset(&all->batches);
-	was = part_may_block(all, false);
 	all->disk->reads_pending = true;
-	r = store_export(all->store, log, offset, max_len, &all->batches, &is.next);
+	r = READ_STORE(&(struct read_ctx){}, pr->part,
+		       store_export(all->store, log, offset, max_len, &all->batches, &is.next));
 	all->disk->reads_pending = false;
-	part_may_block(all, was);
 	if (!r)
 		all->exported = is;
 	return r;

@@ -64,14 +64,6 @@ void parts_on_drained(struct parts *all)
 		part_replica_queue(LIST_ENTRY(pos, struct part_replica, tended));
 }
 
-bool part_may_block(struct parts *all, bool may)
-{
-	bool was = !all->disk->nowait;
-
-	all->disk->nowait = !may;
-	return was;
-}
-
 int waiter_put(struct list *waiters, struct completion *token)
 {
 	struct part_waiter *w = malloc(sizeof(*w));

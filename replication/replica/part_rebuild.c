@@ -21,16 +21,12 @@
 
 int part_rebuild_check(struct part_replica *pr, struct follower *to, struct replica_answer *a)
 {
-	struct parts *all = pr->part->topic->all;
 	struct plog *log = pr->part->log;
 	int64_t known = MAX(to->fetch.end, to->copied_past), end;
-	bool was;
 	int r;
 
 	/* The cleanup policy does not matter, because it can change and pauses in the trash. */
-	was = part_may_block(all, true);
 	r = tombstones_removed_end(log, known, &end);
-	part_may_block(all, was);
 	if (r || end == known)
 		return r;
 	if (to->fetch.end <= log->start_offset) {
@@ -152,12 +148,10 @@ bool part_keep_dropped(struct part_replica *pr, const struct replica_answer *a, 
 int part_must_rebuild(struct part_replica *pr, const struct replica_answer *a, int64_t own_end,
 		      int64_t to, bool *ret)
 {
-	struct parts *all = pr->part->topic->all;
 	struct plog *log = pr->part->log;
 	const struct replica_member *self = own_member(pr);
 	const struct copy_mark mark = log->copy_mark;
 	int64_t end = to;
-	bool was;
 	int r;
 
 	*ret = part_is_orphaned_copy(pr);
@@ -166,7 +160,6 @@ int part_must_rebuild(struct part_replica *pr, const struct replica_answer *a, i
 	/* Only committed records are compacted, and the saved high watermark can be too low. An
 	 * unmarked member of the ISR drops committed records only in a demotion, and keeps its
 	 * place unless it has compacted those records. */
-	was = part_may_block(all, true);
 	r = tombstones_compacted_end(log, to, &end);
 	if (!self || !self->in_sync || self->is_marked)
 		end = MAX(end, MAX(pr->r.watermark, MIN(mark.end, log->next_offset)));
@@ -175,6 +168,5 @@ int part_must_rebuild(struct part_replica *pr, const struct replica_answer *a, i
 		/* Copied segments can follow some that are not compacted. */
 		*ret = !r && (end > log->start_offset || mark.epoch || mark.end);
 	}
-	part_may_block(all, was);
 	return r;
 }

@@ -184,15 +184,12 @@ static void check_tail(struct part_replica *pr)
 {
 	struct plog *log = pr->part->log;
 	int32_t epoch;
-	bool was;
 	int r;
 
 	/* A rewrite is preferred, because it keeps the old files until it has all records. */
 	if (pr->r.watermark == log->next_offset)
 		return;
-	was = part_may_block(all_of(pr), true);
 	r = plog_epoch_before(log, log->next_offset, &epoch);
-	part_may_block(all_of(pr), was);
 	if (r != -EIO)
 		return;
 	r = part_cut_damaged(pr, INT32_MAX, log->next_offset);
@@ -219,13 +216,10 @@ static uint32_t next_node(struct part_replica *pr)
 
 int part_purged_end(struct be_partition *p, int64_t offset, int64_t *ret)
 {
-	struct parts *all = p->topic->all;
-	bool was = part_may_block(all, true);
 	int64_t end = offset;
 	/* Repaired values belong to records that this log still has. */
 	int r = p->log->lack_cnt ? 0 : tombstones_removed_end(p->log, offset, &end);
 
-	part_may_block(all, was);
 	*ret = p->log->lack_cnt ? 0 : MAX(end > offset ? end : 0, store_refetch_end(p->log));
 	return r;
 }
@@ -326,7 +320,7 @@ void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, si
 	struct parts *all = p->topic->all;
 	struct plog *log = p->log;
 	int64_t offset;
-	bool was, is_value;
+	bool is_value;
 	int r;
 
 	offset = p->replica && log ? store_lacks(all->store, log) : -1;
@@ -345,13 +339,11 @@ void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, si
 		return;
 	}
 	is_value = log->lack_cnt > 0;
-	was = part_may_block(all, true);
 	r = part_before_import(p, 0);
 	if (!r && !is_value)
 		r = part_rebuild_on_export(p->replica, batches, len);
 	if (!r)
 		r = store_mend(all->store, log, offset, batches, len);
-	part_may_block(all, was);
 	if (r)
 		return;
 	p->replica->repair.source = node;
@@ -366,13 +358,14 @@ void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, si
 /* ---- Serving records ---- */
 
 /* Records past the high watermark may differ from the committed ones, so they are left out. */
-static int export_committed(struct be_partition *p, int64_t offset, struct buf *out)
+static int export_committed(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			    struct buf *out)
 {
 	for (size_t max_len = RESPONSE_BYTES;; max_len /= 4) {
 		int64_t next;
 		int r = p->far ? store_export(p->topic->all->store, p->log, offset, max_len, out,
 					      &next)
-			       : part_export(p, offset, max_len, out, &next);
+			       : part_export(rc, p, offset, max_len, out, &next);
 
 		if (r == -EIO)
 			r = plog_export_gap(p->log, offset, out, &next);
@@ -408,8 +401,9 @@ static int announce_purge(struct be_partition *p, uint32_t node, int64_t offset,
 void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t purged_end)
 {
 	struct parts *all = p->topic->all;
+	struct read_ctx rc = { .may_block = true };
 	struct buf b;
-	bool was, lags;
+	bool lags;
 	int r;
 
 	if (!p->replica || !p->log)
@@ -419,10 +413,8 @@ void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t
 		return;
 	buf_init(&b);
 	/* Blocking is acceptable, because repair requests are small and rare. */
-	was = part_may_block(all, true);
-	r = lags ? -ENODATA : export_committed(p, offset, &b);
+	r = lags ? -ENODATA : export_committed(&rc, p, offset, &b);
 	r = r ?: announce_purge(p, node, offset, &b);
-	part_may_block(all, was);
 	if (r == -ENODATA || r == -ESTALE || (r == -EIO && offset >= p->log->start_offset)) {
 		buf_reset(&b);
 		buf_put_le64(&b, (uint64_t)offset);
@@ -432,6 +424,6 @@ void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t
 		all->events.mend(all->events.ctx, p, node, b.data, b.len);
 	/* The records are being downloaded from the bucket, and the request will be repeated. */
 	else if (r == -EAGAIN && !p->far)
-		part_defer(p);
+		part_defer(&rc, p);
 	buf_fini(&b);
 }

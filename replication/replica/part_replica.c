@@ -44,8 +44,6 @@ static void remember_end(struct part_replica *pr)
 /* Finds the position of an offset, using the recent log ends if possible. */
 static int find_pos(struct part_replica *pr, int64_t offset, uint64_t *ret)
 {
-	struct parts *all = all_of(pr);
-	bool was;
 	int r;
 
 	if (offset == pr->part->log->next_offset) {
@@ -58,9 +56,7 @@ static int find_pos(struct part_replica *pr, int64_t offset, uint64_t *ret)
 		*ret = pr->ends[i].pos;
 		return 0;
 	}
-	was = part_may_block(all, true);
 	r = plog_offset_to_pos(pr->part->log, offset, ret);
-	part_may_block(all, was);
 	return r;
 }
 
@@ -174,10 +170,8 @@ void part_replica_appended(struct be_partition *p)
 static int last_epoch(struct part_replica *pr, int32_t *ret)
 {
 	struct plog *log = pr->part->log;
-	bool was = part_may_block(all_of(pr), true);
 	int r = plog_epoch_before(log, log->next_offset, ret);
 
-	part_may_block(all_of(pr), was);
 	if (r != -EIO || pr->r.watermark < log->next_offset || !part_is_beyond_repair(pr->part))
 		return r;
 	/* The epoch is lost for good. A committed log needs no comparison

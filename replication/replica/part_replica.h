@@ -437,8 +437,8 @@ void part_lead_step(struct part_replica *pr);
 void part_lead_end(struct part_replica *pr);
 
 /* part_read.c: like store_export(), from either tier. The export may start before the offset. */
-MUST_CHECK int part_export(struct be_partition *p, int64_t offset, size_t max_bytes,
-			   struct buf *out, int64_t *ret_next);
+MUST_CHECK int part_export(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			   size_t max_bytes, struct buf *out, int64_t *ret_next);
 
 /* part_remote_serve.c */
 /* Call after a disk read for a remote reader has finished. */
@@ -473,10 +473,10 @@ void part_far_anew(struct be_partition *p);
 void part_far_discard(struct be_partition *p);
 /* The metadata, or the set of reachable brokers, may have changed. */
 void part_far_on_set(struct be_partition *p);
-/* Like part_fetch() if a remote read caused the last -EAGAIN. Otherwise returns -ENOENT. */
-MUST_CHECK int part_far_fetch(struct parts *all, struct completion *token);
-/* Whether a remote read caused the last -EAGAIN, and the replica is waiting for the bucket. */
-bool part_far_miss_is_cold(const struct parts *all);
+/* After MISS_REMOTE: those who wait for the response, or NULL if it is no longer awaited. */
+struct list *part_far_waiters(const struct read_ctx *rc);
+/* Whether the read has missed a response, and the replica is waiting for the bucket. */
+bool part_far_miss_is_cold(const struct read_ctx *rc);
 /* Whether a request has had no response for PARTS_STATUS_MS. */
 bool part_far_is_slow(const struct be_partition *p);
 /* Whether the view of a lagging replica has not been confirmed by a current one. */
@@ -484,19 +484,21 @@ bool part_far_is_unconfirmed(const struct be_partition *p);
 /* The end of the view. Unlike part_view(), this does not start a watch for new records. */
 int64_t part_far_end(const struct be_partition *p);
 /* The remote versions of the calls in part.h. */
-MUST_CHECK int part_far_open(struct be_partition *p, struct be_why *why);
+MUST_CHECK int part_far_open(struct read_ctx *rc, struct be_partition *p, struct be_why *why);
 bool part_far_has_ends(const struct be_partition *p);
 const struct part_view *part_far_view(struct be_partition *p);
 void part_far_size(const struct be_partition *p, struct part_size *ret);
 const char *part_far_fault(const struct be_partition *p);
 uint64_t part_far_work(const struct be_partition *p);
-MUST_CHECK int part_far_bytes(struct be_partition *p, uint64_t pos, size_t max_len,
-			      struct part_bytes *ret, uint64_t *ret_next);
-MUST_CHECK int part_far_batch(struct be_partition *p, int64_t off, const struct batch **ret);
-MUST_CHECK int part_far_epochs(struct be_partition *p, int64_t off, struct batch_epochs *ret);
+MUST_CHECK int part_far_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
+			      size_t max_len, struct part_bytes *ret, uint64_t *ret_next);
+MUST_CHECK int part_far_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
+			      const struct batch **ret);
+MUST_CHECK int part_far_epochs(struct read_ctx *rc, struct be_partition *p, int64_t off,
+			       struct batch_epochs *ret);
 /* The remaining calls, which return only numbers. */
-MUST_CHECK int part_far_look(struct be_partition *p, enum look_what what, const int64_t v[5],
-			     int64_t ret[3]);
+MUST_CHECK int part_far_look(struct read_ctx *rc, struct be_partition *p, enum look_what what,
+			     const int64_t v[5], int64_t ret[3]);
 
 /* Tells the replica the offsets of its log. */
 void part_report_log(struct part_replica *pr);

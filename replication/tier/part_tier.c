@@ -116,32 +116,11 @@ void part_tier_view(const struct be_partition *p, struct part_view *v)
 		v->max_ts_ms = MAX(v->max_ts_ms, e->max_ts_ms);
 }
 
-int part_tier_result(struct be_partition *p, int err)
+int part_tier_result(struct read_ctx *rc, struct be_partition *p, int err)
 {
-	struct parts *all = p->topic->all;
-
 	if (err == -EIO || err == -EHOSTUNREACH)
 		p->tier->has_fault = true;
-	if (err == -EAGAIN) {
-		parts_miss(all, NULL, NULL, false);
-		all->is_tier = true;
-		/* Clear the range, so that a later page-cache miss can be recognized. */
-		all->disk->cold.len = 0;
-	}
-	return err;
-}
-
-bool parts_miss_is_tier(const struct parts *all)
-{
-	return all->is_tier && !all->disk->cold.len;
-}
-
-int parts_tier_fetch(struct parts *all, struct completion *token)
-{
-	struct list *waiters = tier_cache_waiters(all->cache);
-
-	all->is_tier = false;
-	return token ? waiter_put(waiters ? waiters : &all->turns, token) : -EINPROGRESS;
+	return err == -EAGAIN ? read_misses(rc, MISS_BUCKET) : err;
 }
 
 void part_tier_defer(struct be_partition *p)
@@ -149,7 +128,6 @@ void part_tier_defer(struct be_partition *p)
 	struct parts *all = p->topic->all;
 
 	tier_cache_waiters(all->cache);
-	all->is_tier = false;
 	if (list_is_empty(&p->tier->link))
 		list_put(&all->deferred, &p->tier->link);
 }
@@ -158,7 +136,6 @@ void parts_tier_step(struct parts *all)
 {
 	struct list due;
 
-	all->is_tier = false;
 	if (!all->cache || !tier_cache_step(all->cache, &all->turns))
 		return;
 	list_init(&due);

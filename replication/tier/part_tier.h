@@ -12,13 +12,10 @@ struct part_tier {
 	bool has_fault;	  /* the partition's last read error came from the bucket */
 };
 
-/* Pass each result of the reader through this. It records the cause of an -EAGAIN. */
-int part_tier_result(struct be_partition *p, int err);
-/* Whether the bucket caused the last -EAGAIN. */
-bool parts_miss_is_tier(const struct parts *all);
-/* Like part_fetch(), for such a miss. */
-MUST_CHECK int parts_tier_fetch(struct parts *all, struct completion *token);
-/* Like part_defer(), for such a miss. */
+/* Like READ_STORE(), for a call of the reader. */
+#define READ_BUCKET(rc, p, ...) part_tier_result(rc, p, READ_STORE(rc, p, __VA_ARGS__))
+int part_tier_result(struct read_ctx *rc, struct be_partition *p, int err);
+/* part_defer() after MISS_BUCKET. */
 void part_tier_defer(struct be_partition *p);
 /* Extends a view of the local log by the records in the bucket. */
 void part_tier_view(const struct be_partition *p, struct part_view *v);

@@ -52,7 +52,7 @@ static bool has_diverged(struct be_partition *p, const struct tier_extent *e)
 {
 	struct plog *log = p->log;
 	struct batch_head h;
-	bool was, is_found;
+	bool is_found;
 
 	if (log->start_offset > e->end || log->next_offset < e->end)
 		return false;
@@ -60,9 +60,7 @@ static bool has_diverged(struct be_partition *p, const struct tier_extent *e)
 	if (log->start_offset == e->end)
 		return log->start_pos != e->end_pos && !log->config.compact &&
 		       !p->topic->erasure.has_begun;
-	was = part_may_block(p->topic->all, true);
 	is_found = plog_walk_heads(log, e->end - 1, take_head, &h) == 1 && h.base_offset < e->end;
-	part_may_block(p->topic->all, was);
 	return is_found && e->last_epoch >= 0 && h.leader_epoch != e->last_epoch;
 }
 
@@ -138,7 +136,6 @@ int part_download(struct be_partition *p, bool is_first, const struct tier_span 
 		  const void *export, size_t len)
 {
 	struct parts *all = p->topic->all;
-	bool was = part_may_block(all, true);
 	int r = part_before_import(p, span->start) ? -ECANCELED : 0;
 
 	if (!r && is_first)
@@ -146,7 +143,6 @@ int part_download(struct be_partition *p, bool is_first, const struct tier_span 
 	if (!r)
 		r = store_import(all->store, p->log, all->events.now_ms(all->events.ctx), export,
 				 len, false);
-	part_may_block(all, was);
 	part_tier_refresh(p);
 	return r;
 }
@@ -242,13 +238,11 @@ int64_t part_evictable_end(struct be_partition *p, int64_t offset)
 int part_evict(struct be_partition *p, int64_t offset)
 {
 	struct store_start start = { .log = p->log, .offset = offset };
-	bool was = part_may_block(p->topic->all, true);
 	int r;
 
 	/* A new leader may still replace the records above the high watermark. */
 	PRE(offset <= p->log->watermark && offset <= p->log->next_offset);
 	r = plog_offset_to_pos(p->log, offset, &start.pos);
-	part_may_block(p->topic->all, was);
 	if (!r)
 		r = store_raise_starts(p->topic->all->store, &start, 1, completion_id(NULL));
 	return r == -EINPROGRESS ? 0 : r;

@@ -49,4 +49,8 @@ uint64_t part_committed_pos(const struct be_partition *p);
 /* Whether the leader cannot commit records, because too few replicas are in sync. */
 bool part_is_below_min_insync(const struct be_partition *p);
 
+/* store_export() of the local log, whatever the view hides. */
+MUST_CHECK int part_export_log(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			       size_t max_bytes, struct buf *out, int64_t *ret_next);
+
 #endif

@@ -183,11 +183,12 @@ int64_t be_now_ms(struct host *host);
 
 /* A write to cluster/control. Either all of its lines are executed or none is. Returns 0,
  * -EINPROGRESS (token), or an errno with why. */
-int be_cluster_control(struct host *host, const struct be_caller *c, const char *text, size_t len,
-		       struct completion *token, struct be_why *why);
+int be_cluster_control(struct read_ctx *rc, struct host *host, const struct be_caller *c,
+		       const char *text, size_t len, struct completion *token, struct be_why *why);
 
 /* Appends the text to out. t is NULL where it is not a topic's. 0 or an errno. */
-int be_text(struct host *host, enum be_text what, struct be_topic *t, struct buf *out);
+int be_text(struct read_ctx *rc, struct host *host, enum be_text what, struct be_topic *t,
+	    struct buf *out);
 /* Asks the other brokers for their problems. Returns -EINPROGRESS, and completes the token
  * within two seconds. Requires a cluster. */
 int be_health_gather(void *host, struct completion *token);

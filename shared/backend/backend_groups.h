@@ -79,9 +79,10 @@ int be_group_check_empty(struct host *host, struct be_group *g, struct be_why *w
  * Handles a write to a control file, atomically. For BE_GROUP_OFFSET, t and partition
  * select the offset. c->tgid must be set. Returns 0, -EINPROGRESS or an errno with why.
  */
-int be_group_write(struct host *host, struct be_group *g, enum be_group_file file,
-		   const struct be_caller *c, struct be_topic *t, uint32_t partition,
-		   const char *text, size_t len, struct completion *token, struct be_why *why);
+int be_group_write(struct read_ctx *rc, struct host *host, struct be_group *g,
+		   enum be_group_file file, const struct be_caller *c, struct be_topic *t,
+		   uint32_t partition, const char *text, size_t len, struct completion *token,
+		   struct be_why *why);
 /* Waits until the group's writes would survive the loss of this broker. Returns 0, -ENOMEM or
  * -EINPROGRESS. The token completes with -EHOSTUNREACH if the coordinator moves. */
 int be_group_keep(struct host *host, struct be_group *g, struct completion *token);
@@ -90,10 +91,10 @@ int be_group_fsync(struct host *host, struct be_group *g, struct completion *tok
 /* be_group_text() renders config, state or lag, and returns -EAGAIN while logs are being recovered.
  * be_member_text() renders one member, or returns -ENOENT. The id "self" means the caller's own
  * member, and requires c->tgid. Both omit the topics that are hidden from a login. */
-int be_group_text(struct host *host, enum be_text what, struct be_group *g,
+int be_group_text(struct read_ctx *rc, struct host *host, enum be_text what, struct be_group *g,
 		  const struct be_caller *c, struct buf *out, struct be_why *why);
 /* These two render the files of lib/protocol/group_list.h, and fail like be_group_text(). */
-int be_group_list(struct host *host, struct be_group *g, const char *topic,
+int be_group_list(struct read_ctx *rc, struct host *host, struct be_group *g, const char *topic,
 		  const struct be_caller *c, struct buf *out, struct be_why *why);
 int be_group_shards(struct host *host, const struct be_caller *c, struct buf *out);
 /* Fails with -EACCES if the caller is a login that may not describe the topic. */
@@ -105,8 +106,9 @@ int be_member_text(struct host *host, struct be_group *g, const char *id, const 
  * *slot, or returns NULL at the end. Start with UINT32_MAX. */
 const char *be_member_id_next(struct be_group *g, uint32_t *slot);
 /* The text of offsets/T/P, which is empty if no offset is committed. */
-int be_group_offset_text(struct host *host, struct be_group *g, struct be_topic *t,
-			 uint32_t partition, struct buf *out, struct be_why *why);
+int be_group_offset_text(struct read_ctx *rc, struct host *host, struct be_group *g,
+			 struct be_topic *t, uint32_t partition, struct buf *out,
+			 struct be_why *why);
 /* Fills an empty buffer with a pointer to the topic of each committed offset, sorted by name. */
 void be_group_offset_topics(struct host *host, struct be_group *g, struct buf *ret);
 /* Whether the partition has a committed offset. */
@@ -180,13 +182,14 @@ void be_member_keep_loss(const struct be_member *m, const struct be_partition *p
 /* The node has answered a roll call: it has reopened all its files of the shard. */
 void be_members_reclaimed(struct host *host, uint32_t node, uint32_t shard);
 /* The leader epoch of the record before off, or -1. */
-int32_t be_epoch_before(struct be_partition *p, int64_t off);
+int32_t be_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t off);
 /*
  * Call when process tgid starts a read. Counts as a heartbeat, and brings the group's
  * assignment up to date. Returns -ESTALE with why if the group was deleted, if the member
  * is fenced (on every read), or if it was expelled (once, after it has rejoined).
  */
-int be_member_begin(struct host *host, struct be_member *m, int32_t tgid, struct be_why *why);
+int be_member_begin(struct read_ctx *rc, struct host *host, struct be_member *m, int32_t tgid,
+		    struct be_why *why);
 /* Whether be_member_begin() would fail. poll then reports the file as readable. */
 bool be_member_refuses(struct be_member *m);
 /* Report that the read was parked, was interrupted while parked, or was answered. */
@@ -212,8 +215,8 @@ int be_member_idle(struct host *host, struct be_member *m, struct be_why *why);
  * pending, and fs_on_member() follows. Also fails with -EACCES, -EIO or -EAGAIN (not in the
  * page cache).
  */
-int be_member_position(struct host *host, struct be_member *m, struct be_partition *p,
-		       int64_t *ret_offset, struct be_why *why);
+int be_member_position(struct read_ctx *rc, struct host *host, struct be_member *m,
+		       struct be_partition *p, int64_t *ret_offset, struct be_why *why);
 /* Call when reporting to the consumer that it skips unread records of p. The group gets this error
  * only once. If other partitions are affected too, why is extended to say so. */
 void be_member_resumes(struct host *host, struct be_member *m, struct be_partition *p,
@@ -230,8 +233,8 @@ bool be_member_rests(struct host *host, struct be_member *m, struct be_partition
  *   -EBUSY        the record is being dead-lettered; retry after fs_on_member()
  *   other errors  do not deliver the record
  */
-int be_member_deliver(struct host *host, struct be_member *m, struct be_partition *p, int64_t off,
-		      struct be_why *why);
+int be_member_deliver(struct read_ctx *rc, struct host *host, struct be_member *m,
+		      struct be_partition *p, int64_t off, struct be_why *why);
 /* Call before the reply that delivers the records before off. In `on-read` mode this commits them,
  * and they must not be delivered if it fails. */
 int be_member_given(struct host *host, struct be_member *m, struct be_partition *p, int64_t off,

@@ -45,14 +45,14 @@ uint32_t be_producer_node(struct host *host, uint32_t shard, bool is_asked);
 /* Copies the producer's state to *ret. Returns -ENOENT for an invalid name, -EAGAIN while the log
  * is being recovered, or another errno with why. After -EINPROGRESS from this or any call below,
  * wait with be_producer_wait() and retry. */
-int be_producer_size(struct host *host, struct be_topic *t, const char *name,
+int be_producer_size(struct read_ctx *rc, struct host *host, struct be_topic *t, const char *name,
 		     struct be_producer *ret, struct be_why *why);
 /* Iterates in name order over the producers that have data. Returns NULL at the end. */
 const char *be_producer_next(struct host *host, struct be_topic *t, const char *after);
 /* If `writes` is set, starts a session, which fences all earlier writers. A nonzero `session`
  * continues one that started on another coordinator. */
-int be_producer_open(struct host *host, struct be_topic *t, const char *name, bool writes,
-		     uint64_t session, struct be_producer **ret, struct be_why *why);
+int be_producer_open(struct read_ctx *rc, struct host *host, struct be_topic *t, const char *name,
+		     bool writes, uint64_t session, struct be_producer **ret, struct be_why *why);
 /* Reopens a producer that the previous process had open. session is 0 for a read-only file. Fails
  * with -ENOMEM. */
 int be_producer_resume(struct host *host, struct be_topic *t, const char *name, uint64_t session,
@@ -61,10 +61,11 @@ void be_producer_close(struct be_producer *p);
 /* Deletes the producer, which stays valid until be_producer_close(). The deletion is durable once
  * p->home is. Fails with -EBUSY if the producer has another open file, and with -ENOTEMPTY if
  * it holds an incomplete line and `forces` is not set. */
-int be_producer_remove(struct be_producer *p, bool forces, struct be_why *why);
+int be_producer_remove(struct read_ctx *rc, struct be_producer *p, bool forces, struct be_why *why);
 /* Like be_producer_remove(), but replaces the producer by one of that size. Fails with -EEXIST if
  * the producer has another valid size. */
-int be_producer_start(struct host *host, struct be_producer *p, uint64_t size, struct be_why *why);
+int be_producer_start(struct read_ctx *rc, struct host *host, struct be_producer *p, uint64_t size,
+		      struct be_why *why);
 /* Returns -EINPROGRESS, and completes the token when the last call can be retried. */
 int be_producer_wait(void *host, struct completion *token);
 /* The fast path, for complete lines at the end of the stream. If it returns false, nothing has
@@ -73,8 +74,8 @@ bool be_producer_append(struct be_producer *p, uint64_t session, uint64_t pos, c
 			size_t len);
 /* A pos of UINT64_MAX appends, and is not allowed in a cluster. *ret_len is the number of bytes
  * that are now stored, including duplicates. */
-int be_producer_write(struct be_producer *p, uint64_t session, uint64_t pos, const char *data,
-		      size_t len, size_t *ret_len, struct be_why *why);
+int be_producer_write(struct read_ctx *rc, struct be_producer *p, uint64_t session, uint64_t pos,
+		      const char *data, size_t len, size_t *ret_len, struct be_why *why);
 /* Call before a sync. Gives the mount the receipts of earlier coordinators. Returns the position up
  * to which the lines are in their partitions. */
 uint64_t be_producer_begin_sync(struct be_producer *p);

@@ -43,8 +43,8 @@ enum be_wait {
 int be_queue_open(struct be_member *m, const struct be_caller *c, void *owner,
 		  struct be_worker **ret, struct be_why *why);
 /* Handles a write to `receive`, and creates *w if it is NULL. Can return -EAGAIN. */
-int be_queue_request(struct host *host, struct be_group *g, const char *text, size_t len,
-		     const struct be_caller *c, void *owner, struct be_worker **w,
+int be_queue_request(struct read_ctx *rc, struct host *host, struct be_group *g, const char *text,
+		     size_t len, const struct be_caller *c, void *owner, struct be_worker **w,
 		     struct be_receive *ret, struct be_why *why);
 void be_queue_close(struct be_worker *w, enum be_close how);
 
@@ -90,7 +90,8 @@ int be_queue_check_peek(struct host *host, struct be_group *g, const struct iden
 /* Opens the log, and raises *from to the next unfinished offset. The offsets up to *ret_to are
  * unfinished too, and there are none at the end of the log. Returns 0, -EAGAIN, -EBUSY while the
  * replica catches up, or an errno with why. */
-int be_queue_find_backlog(struct host *host, struct be_group *g, struct be_partition *p,
-			  int64_t *from, int64_t *ret_to, struct be_why *why);
+int be_queue_find_backlog(struct read_ctx *rc, struct host *host, struct be_group *g,
+			  struct be_partition *p, int64_t *from, int64_t *ret_to,
+			  struct be_why *why);
 
 #endif

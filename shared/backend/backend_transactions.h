@@ -73,8 +73,8 @@ int be_txn_append(struct be_transaction *s, struct be_partition *p, const struct
 int be_txn_append_lines(struct be_transaction *s, struct be_partition *p, const struct iovec *iov,
 			int iov_cnt, uint32_t cnt, struct be_why *why);
 /* Buffers an offset commit. Returns -EAGAIN while logs are being recovered. */
-int be_txn_offsets(struct be_transaction *s, struct be_group *g, const struct be_caller *c,
-		   const char *text, size_t len, struct be_why *why);
+int be_txn_offsets(struct read_ctx *rc, struct be_transaction *s, struct be_group *g,
+		   const struct be_caller *c, const char *text, size_t len, struct be_why *why);
 /* A timeout_ms of 0 selects the default. */
 int be_txn_begin(struct be_transaction *s, int64_t timeout_ms, struct be_why *why);
 /* Aborts the open transaction. If by_other is set, the caller does not own the session, and the
@@ -86,7 +86,8 @@ int be_txn_confirm(struct be_transaction *t, struct completion *token);
 /* be_txn_prepare() validates the commit, and may return -EAGAIN like be_txn_offsets().
  * be_txn_commit() performs it and returns 0 or -EINPROGRESS. Any other result leaves the
  * transaction unchanged. */
-int be_txn_prepare(struct be_transaction *s, struct be_commit *ret, struct be_why *why);
+int be_txn_prepare(struct read_ctx *rc, struct be_transaction *s, struct be_commit *ret,
+		   struct be_why *why);
 int be_txn_commit(struct be_transaction *s, const struct be_commit *c, struct completion *token,
 		  struct be_why *why);
 /* Whether a commit that the previous process started has taken effect. */

@@ -29,6 +29,7 @@
 #include <stdint.h>
 
 struct be_partition;
+struct read_ctx;
 
 enum position_kind {
 	POSITION_NONE,	   /* left out */
@@ -108,8 +109,8 @@ size_t view_stem_len(const char *name, enum view_format format);
 MUST_CHECK int position_parse(const char *text, size_t len, bool allow_offset,
 			      struct position *ret_position);
 /* Offsets of a position in one partition, as they stand now. */
-MUST_CHECK int consume_position(struct be_partition *part, const struct position *pos,
-				int64_t *ret_offset);
+MUST_CHECK int consume_position(struct read_ctx *rc, struct be_partition *part,
+				const struct position *pos, int64_t *ret_offset);
 /* Turns an age into a time, and leaves any other position unchanged. */
 void position_fix(struct position *p, int64_t now_ms);
 

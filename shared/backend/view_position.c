@@ -4,7 +4,8 @@
 
 #include <errno.h>
 
-int consume_position(struct be_partition *part, const struct position *pos, int64_t *ret_offset)
+int consume_position(struct read_ctx *rc, struct be_partition *part, const struct position *pos,
+		     int64_t *ret_offset)
 {
 	int64_t cnt;
 
@@ -20,9 +21,9 @@ int consume_position(struct be_partition *part, const struct position *pos, int6
 		*ret_offset = pos->value;
 		return 0;
 	case POSITION_LAST_N:
-		return part_back(part, part_view(part)->end, pos->value, ret_offset, &cnt);
+		return part_back(rc, part, part_view(part)->end, pos->value, ret_offset, &cnt);
 	case POSITION_TIME_MS:
-		return part_offset_of_time(part, pos->value, ret_offset);
+		return part_offset_of_time(rc, part, pos->value, ret_offset);
 	case POSITION_AGE_MS:
 		break;
 	}

@@ -79,19 +79,17 @@ static struct be_topic *topic(const struct run *r, const char *name)
 static unsigned count(const struct run *r, const char *name, unsigned each)
 {
 	struct be_partition *p = topic(r, name)->parts[0];
-	bool was = part_may_block(r->m.fs->parts, true);
 	struct be_why why;
 
-	assert_int_equal(part_open_now(p, &why), 0);
+	assert_int_equal(part_open_now(READ_NOW, p, &why), 0);
 	for (int64_t off = 0; off < part_view(p)->end; off++) {
 		const struct batch *b;
 
-		assert_int_equal(part_batch(p, off, &b), 0);
+		assert_int_equal(part_batch(READ_NOW, p, off, &b), 0);
 		assert_in_range(b->head.cnt, 1, each);
 		assert_int_equal(b->recs[off - b->head.base_offset].value[0], '1' + off / each);
 		assert_int_equal(b->recs[off - b->head.base_offset].value[1], 'a' + off % each);
 	}
-	part_may_block(r->m.fs->parts, was);
 	assert_int_equal(part_view(p)->end % each, 0);
 	return (unsigned)part_view(p)->end / each;
 }
@@ -105,8 +103,9 @@ static void check(struct run *r)
 	assert_int_equal(count(r, "a", A_CNT), r->committed);
 	assert_int_equal(count(r, "b", 1), r->committed);
 	if (g)
-		assert_int_equal(
-			be_group_offset_text(r->m.fs->host, g, topic(r, "a"), 0, &text, &why), 0);
+		assert_int_equal(be_group_offset_text(READ_NOW, r->m.fs->host, g, topic(r, "a"), 0,
+						      &text, &why),
+				 0);
 	/* "0 NUMBER\n" */
 	assert_int_equal(text.len ? text.data[2] - '0' : 0, r->committed);
 	buf_fini(&text);

@@ -95,25 +95,22 @@ static int count(const struct run *r, const char *name)
 {
 	struct be_topic *t = topic(r, name);
 	struct be_why why;
-	bool was;
 	int64_t off = 0;
-	int err = t ? part_open(t->parts[0], &why) : -ENOENT;
+	int err = t ? part_open(READ_NOW, t->parts[0], &why) : -ENOENT;
 
 	if (err)
 		return err;
-	was = part_may_block(r->m.fs->parts, true);
 	while (off < part_view(t->parts[0])->end) {
 		const struct batch *b;
 		char want[16];
 
-		assert_int_equal(part_batch(t->parts[0], off, &b), 0);
+		assert_int_equal(part_batch(READ_NOW, t->parts[0], off, &b), 0);
 		for (uint32_t i = 0; i < b->head.cnt; i++, off++) {
 			snprintf(want, sizeof(want), "%d", (int)off + 1);
 			assert_int_equal(b->recs[i].value_len, strlen(want));
 			assert_memory_equal(b->recs[i].value, want, strlen(want));
 		}
 	}
-	part_may_block(r->m.fs->parts, was);
 	return (int)off;
 }
 
@@ -126,7 +123,7 @@ static int committed(const struct run *r)
 	int n;
 
 	buf_init(&text);
-	n = be_group_offset_text(host, g, topic(r, "in"), 0, &text, &why);
+	n = be_group_offset_text(READ_NOW, host, g, topic(r, "in"), 0, &text, &why);
 	buf_put_u8(&text, 0);
 	n = n ? n : (int)strtol((const char *)text.data, NULL, 10);
 	buf_fini(&text);

@@ -364,7 +364,6 @@ void part_cursor_init(struct part_cursor *c, unsigned flags, void (*wake)(struct
 void part_cursor_refresh(struct part_cursor *c) {}
 void part_cursor_cancel(struct part_cursor *c) {}
 bool part_cursor_is_waiting(const struct part_cursor *c) { return false; }
-bool part_may_block(struct parts *all, bool may) { return false; }
 int part_open_to_append(struct be_partition *p, struct be_why *why) { return 0; }
 void part_tie_add(struct part_tie **tie, struct be_partition *p) {}
 void part_tie_seal(struct part_tie **tie) {}

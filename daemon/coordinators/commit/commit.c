@@ -249,15 +249,12 @@ enum commit_result commit_search(struct commit_target *t, int64_t *budget,
 				 struct commit_failure *ret)
 {
 	enum commit_result result;
-	bool was;
 
 	if (!t->is_in_doubt || is_complete(t))
 		return COMMIT_DONE;
 	if (is_paused(t))
 		return COMMIT_WAITING;
-	was = part_may_block(t->commit->engine->parts, true);
 	result = search(t, budget, ret);
-	part_may_block(t->commit->engine->parts, was);
 	return result;
 }
 
@@ -463,7 +460,6 @@ static enum commit_result append_slice(struct commit *c, int64_t budget, struct 
 {
 	struct commit_engine *e = c->engine;
 	enum commit_result result;
-	bool was;
 
 	if (c->flags & COMMIT_ATOMIC && must_wait_for_hidden(c, budget)) {
 		wake_at(c, now_of(c) + POLL_MS);
@@ -471,11 +467,9 @@ static enum commit_result append_slice(struct commit *c, int64_t budget, struct 
 	}
 	if (c->flags & COMMIT_ATOMIC && budget != COMMIT_UNLIMITED)
 		e->hiding = c;
-	was = part_may_block(e->parts, true);
 	e->is_appending = true;
 	result = advance_targets(c, &budget, ret);
 	e->is_appending = false;
-	part_may_block(e->parts, was);
 	if (result != COMMIT_DONE && budget <= 0)
 		wake_at(c, 0);
 	else

@@ -545,8 +545,8 @@ void coord_retry_rejects(struct coordinator *c)
 		int r;
 
 		c->late_ms = w->late_ms;
-		r = be_group_write(c->host, &w->g->be, w->file, &w->caller, w->topic, w->partition,
-				   w->text, w->len, token, &why);
+		r = be_group_write(READ_NOW, c->host, &w->g->be, w->file, &w->caller, w->topic,
+				   w->partition, w->text, w->len, token, &why);
 		c->late_ms = 0;
 		coord_wait_free(c, w);
 		if (r != -EINPROGRESS)

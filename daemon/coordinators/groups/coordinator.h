@@ -78,9 +78,9 @@ void coordinator_free(struct coordinator *c);
  * offset, u32 length and so many bytes of metadata. -EAGAIN: logs are being recovered; -EINVAL,
  * -ENOENT, -ESTALE with why.
  */
-MUST_CHECK int coordinator_check_offsets(struct coordinator *c, struct be_group *g,
-					 const char *text, size_t len, struct buf *out,
-					 uint32_t *ret_cnt, struct be_why *why);
+MUST_CHECK int coordinator_check_offsets(struct read_ctx *rc, struct coordinator *c,
+					 struct be_group *g, const char *text, size_t len,
+					 struct buf *out, uint32_t *ret_cnt, struct be_why *why);
 /* Fails with -EACCES if a rule denies the caller a topic in such lines. It ignores other faults. */
 MUST_CHECK int coordinator_permit_offsets(struct coordinator *c, const struct be_caller *caller,
 					  const char *text, size_t len, struct be_why *why);

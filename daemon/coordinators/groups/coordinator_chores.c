@@ -29,7 +29,7 @@ static int add_slice(struct coordinator *c, struct chore *ch)
 		return -ENOMEM;
 	for (; ch->next < end; ch->next++)
 		if (!group_offset_find(ch->g->core, t->id, ch->next))
-			offsets[cnt++] = coord_commit(c, ch->g, t->parts[ch->next], -1);
+			offsets[cnt++] = coord_commit(READ_NOW, c, ch->g, t->parts[ch->next], -1);
 	r = cnt ? coord_write_offsets(c, ch->g, offsets, cnt) : 0;
 	free(offsets);
 	return r ?: end < t->part_cnt ? -EINPROGRESS : 0;

@@ -350,8 +350,8 @@ MUST_CHECK int coord_home(struct coordinator *c, struct coord_group *g, struct b
 /* Where the log of p begins and ends, where that is known without opening it. */
 bool coord_knows_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end);
 /* The same; it is opened where nothing else tells. -EAGAIN: it is being recovered. */
-MUST_CHECK int coord_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end,
-			  struct be_why *why);
+MUST_CHECK int coord_ends(struct read_ctx *rc, struct be_partition *p, int64_t *ret_start,
+			  int64_t *ret_end, struct be_why *why);
 /* Appends records to it as one batch. */
 MUST_CHECK int coord_append(struct coordinator *c, struct coord_group *g, struct record *recs,
 			    uint32_t cnt);
@@ -400,10 +400,11 @@ int coord_tell(struct coordinator *c, struct coord_group *g, const char *name,
 /* Creates the groups that have waited for that topic. */
 void coord_on_offsets_topic(struct coordinator *c);
 /* Before its offsets are told: -EAGAIN while a transaction is committing some. */
-MUST_CHECK int coord_wait_held(struct coordinator *c, const struct coord_group *g);
+MUST_CHECK int coord_wait_held(struct read_ctx *rc, struct coordinator *c,
+			       const struct coord_group *g);
 /* Returns -EAGAIN while an unfinished Kafka transaction holds an offset for the partition. */
-MUST_CHECK int coord_wait_pending(struct coordinator *c, const struct coord_group *g,
-				  const struct be_partition *p);
+MUST_CHECK int coord_wait_pending(struct read_ctx *rc, struct coordinator *c,
+				  const struct coord_group *g, const struct be_partition *p);
 /* Calls visit for each such offset whose topic still exists. */
 void coord_visit_pending(struct coordinator *c, const struct coord_group *g,
 			 void (*visit)(void *ctx, struct be_topic *t, uint32_t partition),
@@ -416,11 +417,12 @@ void coord_put_pending(struct coordinator *c, const struct coord_group *g,
 		       const struct identity *login, struct buf *out);
 /* Lowers the committed offset if the log's leader epochs show that it has lost those records. A
  * busy replica may never be settled, so this does not wait for that. Fails like part_far_kept(). */
-MUST_CHECK int coord_check_commit(struct coordinator *c, struct coord_group *g,
+MUST_CHECK int coord_check_commit(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
 				  struct be_partition *p);
 /* A commit of offset, without metadata. What was counted of deliveries behind it stays. */
-struct group_offset coord_commit(const struct coordinator *c, const struct coord_group *g,
-				 struct be_partition *p, int64_t offset);
+struct group_offset coord_commit(struct read_ctx *rc, const struct coordinator *c,
+				 const struct coord_group *g, struct be_partition *p,
+				 int64_t offset);
 
 /* coordinator_lower.c */
 /* Lowers the group's offsets to the ends of logs that have lost records. */
@@ -438,10 +440,10 @@ void coord_set_read_epoch(struct coordinator *c, struct coord_group *g, struct b
 /* Records that the partition's stream receives the records before `end`. */
 void coord_note_read(struct coord_group *g, struct be_partition *p, int64_t end);
 /* Moves that stream back if the log has lost records that it received. Can return -EAGAIN. */
-MUST_CHECK int coord_check_read(struct coordinator *c, struct coord_group *g,
+MUST_CHECK int coord_check_read(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
 				struct be_partition *p);
 /* Returns -ESTALE if a manual commit of this offset may refer to such records, or -EAGAIN. */
-MUST_CHECK int coord_check_loss(struct coordinator *c, struct coord_group *g,
+MUST_CHECK int coord_check_loss(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
 				struct be_partition *p, int64_t offset, struct be_why *why);
 
 /* coordinator_kafka.c */
@@ -596,8 +598,8 @@ static inline bool coord_is_out_of_reach(const struct group_offset *o, int64_t e
 bool coord_is_begun(const struct coord_group *g, const struct be_topic *t);
 /* The group's lag in p, whose log has these ends. -EAGAIN: the log is being opened, and *ret is an
  * upper bound. */
-int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun, int64_t start,
-	      int64_t end, int64_t *ret);
+int coord_lag(struct read_ctx *rc, const struct coord_group *g, struct be_partition *p,
+	      bool is_begun, int64_t start, int64_t end, int64_t *ret);
 /* The offset that a member would read first now, given the start and end of the log. */
 int64_t coord_next_offset(const struct coord_group *g, const struct be_partition *p, bool is_begun,
 			  int64_t start, int64_t end);
@@ -616,7 +618,7 @@ MUST_CHECK int coord_begin_by_hand(struct coordinator *c, struct coord_group *g,
 				   struct be_topic *t);
 /* Whether logs that are elsewhere still have what the group has dealt with: before a member reads.
  * -EAGAIN. */
-MUST_CHECK int coord_check_shares(struct coordinator *c, struct be_member *m);
+MUST_CHECK int coord_check_shares(struct read_ctx *rc, struct coordinator *c, struct be_member *m);
 
 /* coordinator_offset.c */
 /* Fails with -ENOENT and why. */
@@ -629,9 +631,9 @@ MUST_CHECK int coord_find_partition(struct coordinator *c, const char *topic, ui
  * -EINPROGRESS: it is under way (the member is told by fs_on_member(), a write by its token).
  * -ENOENT and others: refused, with why.
  */
-MUST_CHECK int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partition *p,
-			    int64_t off, const char *reason, size_t reason_len,
-			    struct completion *token, struct be_why *why);
+MUST_CHECK int letter_begin(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+			    struct be_partition *p, int64_t off, const char *reason,
+			    size_t reason_len, struct completion *token, struct be_why *why);
 bool letter_is_under_way(const struct coordinator *c, const struct coord_group *g,
 			 const struct be_partition *p);
 /* The topic for the group's letters; -EINPROGRESS where it is being made. */
@@ -664,7 +666,7 @@ void redrive_forget(struct coord_group *g, int err);
 
 /* coordinator_text.c */
 /* Finds the ends of coord_topics(), which may lower offsets. Returns 0 or -EAGAIN. */
-MUST_CHECK int coord_know_ends(struct coordinator *c, struct coord_group *g);
+MUST_CHECK int coord_know_ends(struct read_ctx *rc, struct coordinator *c, struct coord_group *g);
 
 /* The line of the present generation, for `join`. */
 void coord_line(struct coordinator *c, struct be_member *m, struct buf *out);

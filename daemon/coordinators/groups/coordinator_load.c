@@ -291,7 +291,7 @@ static int load_reading(void *ctx, const struct part_reading *got, bool is_damag
 static int load_partition(struct loader *l, struct be_partition *p, char *sentence)
 {
 	struct be_why why;
-	int r = part_open_now(p, &why);
+	int r = part_open_now(READ_NOW, p, &why);
 
 	if (r)
 		snprintf(sentence, SENTENCE_MAX, "%.300s", why.text);

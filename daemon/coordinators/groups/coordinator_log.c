@@ -30,7 +30,7 @@ int coord_home(struct coordinator *c, struct coord_group *g, struct be_partition
 		g->home = coord_home_of(t, g);
 	}
 	*ret = g->home;
-	return part_open_now(g->home, &why);
+	return part_open_now(READ_NOW, g->home, &why);
 }
 
 bool coord_knows_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end)
@@ -42,9 +42,10 @@ bool coord_knows_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_e
 	return is_known;
 }
 
-int coord_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end, struct be_why *why)
+int coord_ends(struct read_ctx *rc, struct be_partition *p, int64_t *ret_start, int64_t *ret_end,
+	       struct be_why *why)
 {
-	int r = part_has_ends(p) && !p->far ? 0 : part_open(p, why);
+	int r = part_has_ends(p) && !p->far ? 0 : part_open(rc, p, why);
 
 	if (!r && !coord_knows_ends(p, ret_start, ret_end))
 		ASSERT(!"an open log has ends");
@@ -378,7 +379,7 @@ int coord_write_notices(struct coordinator *c, struct coord_group *g)
 	return r ?: buf_err(&c->scratch) ?: coord_append(c, g, &rec, 1);
 }
 
-int32_t be_epoch_before(struct be_partition *p, int64_t offset)
+int32_t be_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t offset)
 {
 	const struct batch *b;
 
@@ -388,23 +389,24 @@ int32_t be_epoch_before(struct be_partition *p, int64_t offset)
 		return part_far_epoch(p);
 	if (!p->is_open)
 		return -1;
-	if (!part_epoch_before(p, offset, &epoch))
+	if (!part_epoch_before(rc, p, offset, &epoch))
 		return epoch;
 	/* What was appended in this life has its epoch. */
 	if (offset > p->first_offset)
 		return part_epoch(p);
-	if (!offset || offset <= part_view(p)->start || part_batch(p, offset - 1, &b))
+	if (!offset || offset <= part_view(p)->start || part_batch(rc, p, offset - 1, &b))
 		return -1;
 	return b->head.leader_epoch;
 }
 
-struct group_offset coord_commit(const struct coordinator *c, const struct coord_group *g,
-				 struct be_partition *p, int64_t offset)
+struct group_offset coord_commit(struct read_ctx *rc, const struct coordinator *c,
+				 const struct coord_group *g, struct be_partition *p,
+				 int64_t offset)
 {
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
 	struct group_offset o = { .partition = p->number,
 				  .offset = offset,
-				  .leader_epoch = be_epoch_before(p, offset),
+				  .leader_epoch = be_epoch_before(rc, p, offset),
 				  .commit_ms = c->host->now_ms,
 				  .delivered_off = -1,
 				  .metadata = "" };

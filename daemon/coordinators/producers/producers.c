@@ -169,34 +169,34 @@ static struct producers *shard_of(void *ctx, const struct be_topic *t)
 }
 
 /* Validates the producer's name and opens the log of its partition. */
-static int look_up(struct be_topic *t, const char *name, const struct producer *p,
-		   struct be_why *why)
+static int look_up(struct read_ctx *rc, struct be_topic *t, const char *name,
+		   const struct producer *p, struct be_why *why)
 {
 	uint32_t partition;
 	int r = producer_name(name, &partition);
 
 	if (r || t->internal || (partition != UINT32_MAX && partition >= t->part_cnt))
 		return -ENOENT;
-	return part_open(p ? p->be.part : t->parts[producer_partition(name, t->part_cnt)], why);
+	return part_open(rc, p ? p->be.part : t->parts[producer_partition(name, t->part_cnt)], why);
 }
 
 /* Finds a producer and brings its state up to date. *ret is NULL if the name was never used. */
-static int get(struct producers *all, struct be_topic *t, const char *name, struct producer **ret,
-	       struct be_why *why)
+static int get(struct read_ctx *rc, struct producers *all, struct be_topic *t, const char *name,
+	       struct producer **ret, struct be_why *why)
 {
 	int r = producers_own(all, why);
 
 	*ret = producers_find(all, t, name);
 	if (!r)
-		r = look_up(t, name, *ret, why);
-	return r || !*ret ? r : producers_ready(all, *ret, why);
+		r = look_up(rc, t, name, *ret, why);
+	return r || !*ret ? r : producers_ready(rc, all, *ret, why);
 }
 
-int be_producer_size(struct host *host, struct be_topic *t, const char *name,
+int be_producer_size(struct read_ctx *rc, struct host *host, struct be_topic *t, const char *name,
 		     struct be_producer *ret, struct be_why *why)
 {
 	struct producer *p;
-	int r = get(shard_of(host, t), t, name, &p, why);
+	int r = get(rc, shard_of(host, t), t, name, &p, why);
 
 	if (r)
 		return r;
@@ -238,13 +238,13 @@ static int admit_session(struct producers *all, uint64_t *session, struct be_why
 	return 0;
 }
 
-int be_producer_open(struct host *host, struct be_topic *t, const char *name, bool writes,
-		     uint64_t session, struct be_producer **ret, struct be_why *why)
+int be_producer_open(struct read_ctx *rc, struct host *host, struct be_topic *t, const char *name,
+		     bool writes, uint64_t session, struct be_producer **ret, struct be_why *why)
 {
 	struct producers *all = shard_of(host, t);
 	const bool is_thin = session & BE_SESSION_UNTRUSTED;
 	struct producer *p;
-	int r = get(all, t, name, &p, why);
+	int r = get(rc, all, t, name, &p, why);
 
 	if (r)
 		return r;
@@ -439,8 +439,8 @@ static int check_write(struct producer *p, uint64_t session, uint64_t pos, const
 }
 
 /* Each step, and each retry of the request, finds more of the data stored (producers_owner.c). */
-int be_producer_write(struct be_producer *be, uint64_t session, uint64_t pos, const char *data,
-		      size_t len, size_t *ret_len, struct be_why *why)
+int be_producer_write(struct read_ctx *rc, struct be_producer *be, uint64_t session, uint64_t pos,
+		      const char *data, size_t len, size_t *ret_len, struct be_why *why)
 {
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	struct producers *all = p->all;
@@ -452,7 +452,7 @@ int be_producer_write(struct be_producer *be, uint64_t session, uint64_t pos, co
 	for (;;) {
 		r = p->is_gone ? -EHOSTUNREACH : producers_own(all, why);
 		if (!r)
-			r = producers_ready(all, p, why);
+			r = producers_ready(rc, all, p, why);
 		if (!r)
 			r = check_write(p, session, pos, data, len, &known, why);
 		if (r)
@@ -463,7 +463,7 @@ int be_producer_write(struct be_producer *be, uint64_t session, uint64_t pos, co
 			p->new_from = pos + known;
 			p->new_to = pos + len;
 		}
-		r = producers_take_step(all, p, data + known, len - known, why);
+		r = producers_take_step(rc, all, p, data + known, len - known, why);
 		/* The step may still store more, so no length can be reported yet. */
 		if (r == -EINPROGRESS || r == -EHOSTUNREACH)
 			return r;
@@ -511,7 +511,7 @@ int producers_delete(struct producers *all, struct producer *p, const struct pro
 	return 0;
 }
 
-int be_producer_remove(struct be_producer *be, bool forces, struct be_why *why)
+int be_producer_remove(struct read_ctx *rc, struct be_producer *be, bool forces, struct be_why *why)
 {
 	struct producer *p = CONTAINER_OF(be, struct producer, be);
 	struct producers *all = p->all;
@@ -519,7 +519,7 @@ int be_producer_remove(struct be_producer *be, bool forces, struct be_why *why)
 
 	if (r || p->is_gone)
 		return r;
-	r = producers_ready(all, p, why);
+	r = producers_ready(rc, all, p, why);
 	if (!r && !forces && p->tail.len && !producers_is_skipping(p))
 		return why_fail(why, -ENOTEMPTY,
 				"the last line has no newline, so it is not a record yet: store it "
@@ -527,11 +527,12 @@ int be_producer_remove(struct be_producer *be, bool forces, struct be_why *why)
 	return r ?: producers_delete(all, p, p, why);
 }
 
-int be_producer_start(struct host *host, struct be_producer *be, uint64_t pos, struct be_why *why)
+int be_producer_start(struct read_ctx *rc, struct host *host, struct be_producer *be, uint64_t pos,
+		      struct be_why *why)
 {
 	struct producer *opened = CONTAINER_OF(be, struct producer, be), *p;
 	struct producers *all = shard_of(host, opened->topic);
-	int r = get(all, opened->topic, opened->name, &p, why);
+	int r = get(rc, all, opened->topic, opened->name, &p, why);
 
 	if (!r)
 		r = producers_start_at(all, opened, pos, why);

@@ -35,7 +35,7 @@ static bool begin_tracking(struct producer *p, int64_t latest)
 	struct producer_backup *b = &p->backup;
 
 	b->needs = calloc(p->s.part_cnt, sizeof(*b->needs));
-	b->since = parts_since(p->topic->all);
+	b->since = parts_round(p->topic->all);
 	for (uint32_t i = 0; b->needs && i < p->s.part_cnt; i++)
 		b->needs[i].latest = latest;
 	return b->needs;
@@ -50,13 +50,14 @@ void producers_need(struct producer *p, uint32_t partition)
 /* Returns whether all needs are known. */
 static bool resolve_needs(struct producer *p)
 {
+	struct read_ctx rc = { .since = p->backup.since };
 	bool is_known = true;
 	struct be_why why;
 
 	for (uint32_t i = 0; i < p->s.part_cnt; i++) {
 		if (p->backup.needs[i].latest != END_UNKNOWN)
 			continue;
-		if (part_open_since(p->topic->parts[i], p->backup.since, &why))
+		if (part_open_fresh(&rc, p->topic->parts[i], &why))
 			is_known = false;
 		else
 			producers_need(p, i);

@@ -24,7 +24,7 @@ struct producer_backup {
 	struct producer_at uploaded, marked;
 	/* JSON only. */
 	struct producer_need *needs; /* owned; one per partition, or NULL */
-	uint64_t since;		     /* parts_since() when they were allocated */
+	uint64_t since;		     /* parts_round() when they were allocated */
 	bool is_tracked;	     /* all of them are known */
 };
 
@@ -101,7 +101,7 @@ struct producers {
 	uint32_t cnt, cap;
 	struct list *buckets; /* owned; lists of producers, hashed by their partition */
 	struct list unsure;
-	uint64_t retry_since;	   /* parts_since() at the last retry of their commits */
+	uint64_t retry_since;	   /* parts_round() at the last retry of their commits */
 	struct be_partition *home; /* the partition with the records; NULL: not found yet */
 	struct list dirty;
 	uint64_t session;
@@ -134,7 +134,7 @@ struct producer_import {
 	struct completion fenced;
 	struct part_cursor cursor; /* valid while cnt is not 0 */
 	bool is_fencing, is_fenced;
-	uint64_t since; /* parts_since() at the fence */
+	uint64_t since; /* parts_round() at the fence */
 	int64_t end;	/* the source has no acknowledged record from this offset on */
 	int64_t due_ms; /* monotonic */
 };
@@ -244,14 +244,14 @@ MUST_CHECK int producers_get_shares(struct producer *p, struct cursor *c);
 MUST_CHECK int producers_check_json(struct producers *all, const struct producer *p,
 				    const char *line, size_t len, struct be_why *why);
 /* producers_take_step() for JSON. Returns -EAGAIN while a log is being recovered. */
-MUST_CHECK int producers_take_json(struct producers *all, struct producer *p, const char *data,
-				   size_t len, struct be_why *why);
+MUST_CHECK int producers_take_json(struct read_ctx *rc, struct producers *all, struct producer *p,
+				   const char *data, size_t len, struct be_why *why);
 /* Scans the partition's log to resolve each share whose state is unknown. */
 MUST_CHECK int producers_find_shares(struct producers *all, struct be_partition *part);
 /* Appends the pending lines to their partitions. Returns 0 if none are left, and may return
  * -EINPROGRESS or -EAGAIN. */
-MUST_CHECK int producers_flush_shares(struct producers *all, struct producer *p,
-				      struct be_why *why);
+MUST_CHECK int producers_flush_shares(struct read_ctx *rc, struct producers *all,
+				      struct producer *p, struct be_why *why);
 /* Continues the step that appends the shares. Returns -EAGAIN while it waits. */
 MUST_CHECK int producers_append_shares(struct producer *p, struct be_why *why);
 void producers_drop_shares(struct producer *p);
@@ -263,12 +263,13 @@ void producers_unload(struct producers *all);
 MUST_CHECK int producers_own(const struct producers *all, struct be_why *why);
 /* Brings the producer's state up to date. After -EINPROGRESS, the caller waits with
  * be_producer_wait() and retries. */
-MUST_CHECK int producers_ready(struct producers *all, struct producer *p, struct be_why *why);
+MUST_CHECK int producers_ready(struct read_ctx *rc, struct producers *all, struct producer *p,
+			       struct be_why *why);
 /* Allocates a new writer's session, higher than all earlier ones. May return -EINPROGRESS. */
 MUST_CHECK int producers_new_session(struct producers *all, struct producer *p, uint64_t *ret);
 /* Runs the next step of a write of new data. Returns 0 if the step is done, or -EINPROGRESS. */
-MUST_CHECK int producers_take_step(struct producers *all, struct producer *p, const char *data,
-				   size_t len, struct be_why *why);
+MUST_CHECK int producers_take_step(struct read_ctx *rc, struct producers *all, struct producer *p,
+				   const char *data, size_t len, struct be_why *why);
 /* Adds the bytes to the tail and writes the producer's record. */
 MUST_CHECK int producers_put_bytes(struct producers *all, struct producer *p, const char *data,
 				   size_t len);

@@ -54,7 +54,7 @@ static void on_fenced(struct completion *token, int err, const struct be_why *wh
 
 	m->is_fencing = false;
 	m->is_fenced = !err;
-	m->since = parts_since(m->source->topic->all);
+	m->since = parts_round(m->source->topic->all);
 	m->due_ms = 0;
 	if (!err)
 		m->end = part_done_end(m->source);
@@ -68,14 +68,14 @@ static int open_source(struct producer_shards *shards)
 	int r;
 
 	if (!tenure_needs_proof(m->source)) {
-		r = part_open_now(m->source, &why);
+		r = part_open_now(READ_NOW, m->source, &why);
 		m->end = r ? 0 : part_view(m->source)->end;
 		return r;
 	}
 	if (m->is_fencing)
 		return -EAGAIN;
 	if (m->is_fenced) {
-		r = part_open_since(m->source, m->since, &why);
+		r = part_open_fresh(&(struct read_ctx){ .since = m->since }, m->source, &why);
 		/* If the view is behind, ask again: all replicas may have lost the log's end. */
 		if (r || part_view(m->source)->end >= m->end)
 			return r;
@@ -145,7 +145,6 @@ static int advance(struct producer_shards *shards)
 {
 	const struct be_topic *t = host_topic_find(shards->host, PRODUCERS_TOPIC);
 	struct producer_import *m = &shards->import;
-	bool was = part_may_block(shards->host->parts, true);
 	int64_t off = INT64_MAX;
 	int r = 0;
 
@@ -170,7 +169,6 @@ static int advance(struct producer_shards *shards)
 		if (!r)
 			end_import(all);
 	}
-	part_may_block(shards->host->parts, was);
 	return r;
 }
 

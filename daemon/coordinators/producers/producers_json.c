@@ -250,7 +250,8 @@ int producers_check_json(struct producers *all, const struct producer *p, const 
 }
 
 /* Creates a share for each partition that gets records, noting the current end of its log. */
-static int assign_shares(struct producer *p, const struct lines *l, struct be_why *why)
+static int assign_shares(struct read_ctx *rc, struct producer *p, const struct lines *l,
+			 struct be_why *why)
 {
 	int r = reset_shares(p, MIN(l->cnt, p->topic->part_cnt));
 
@@ -260,7 +261,7 @@ static int assign_shares(struct producer *p, const struct lines *l, struct be_wh
 
 		if (l->first[part->number] != i + 1)
 			continue;
-		r = part_open(part, why);
+		r = part_open(rc, part, why);
 		if (!r)
 			r = part_check(part, why);
 		if (!r)
@@ -269,8 +270,8 @@ static int assign_shares(struct producer *p, const struct lines *l, struct be_wh
 	return r;
 }
 
-int producers_take_json(struct producers *all, struct producer *p, const char *data, size_t len,
-			struct be_why *why)
+int producers_take_json(struct read_ctx *rc, struct producers *all, struct producer *p,
+			const char *data, size_t len, struct be_why *why)
 {
 	const char *nl = memrchr(data, '\n', len);
 	struct lines l;
@@ -288,7 +289,7 @@ int producers_take_json(struct producers *all, struct producer *p, const char *d
 	if (!r) {
 		r = check(all, p, &l, why);
 		if (!r)
-			r = assign_shares(p, &l, why);
+			r = assign_shares(rc, p, &l, why);
 		lines_fini(&l);
 	}
 	buf_fini(&b);
@@ -420,7 +421,8 @@ int producers_append_shares(struct producer *p, struct be_why *why)
 	return 0;
 }
 
-int producers_flush_shares(struct producers *all, struct producer *p, struct be_why *why)
+int producers_flush_shares(struct read_ctx *rc, struct producers *all, struct producer *p,
+			   struct be_why *why)
 {
 	struct producer_step *step;
 	int r = 0;
@@ -437,7 +439,7 @@ int producers_flush_shares(struct producers *all, struct producer *p, struct be_
 		if (!p->shares->v[i].target.is_in_doubt)
 			continue;
 		/* The scan of a replicated log first fences the previous coordinator. */
-		r = part_open(part, why)
+		r = part_open(rc, part, why)
 			    ?: (part->replica ? producers_begin_scan(all, part)
 					      : producers_find_shares(all, part));
 	}
@@ -458,7 +460,7 @@ int producers_flush_shares(struct producers *all, struct producer *p, struct be_
 
 /* Unlike a request, this is not repeated when a scan ends, so it starts all scans at once. The next
  * call repeats what has failed. */
-static void retry_shares(struct producers *all, struct producer *p)
+static void retry_shares(struct read_ctx *rc, struct producers *all, struct producer *p)
 {
 	struct be_why why;
 
@@ -466,17 +468,16 @@ static void retry_shares(struct producers *all, struct producer *p)
 		const struct commit_target *t = &p->shares->v[i].target;
 
 		if (t->is_in_doubt)
-			(void)!(part_open(t->part, &why) ?: producers_begin_scan(all, t->part));
+			(void)!(part_open(rc, t->part, &why) ?: producers_begin_scan(all, t->part));
 	}
-	(void)!producers_ready(all, p, &why);
+	(void)!producers_ready(rc, all, p, &why);
 }
 
 /* Retries the commits in doubt. Returns whether there is one that may still be completed. */
 static bool retry_unsure(struct producers *all)
 {
-	struct parts *parts = all->host->parts;
 	/* The remote reads that the previous call has started are recent enough. */
-	const uint64_t since = parts_begin(parts, all->retry_since);
+	struct read_ctx rc = { .may_block = true, .since = all->retry_since };
 	bool has_any = false;
 
 	/* An attempt can remove only its own producer from the list. */
@@ -486,10 +487,9 @@ static bool retry_unsure(struct producers *all)
 		if (topic_is_gone(p->topic) || producers_is_outdated(p))
 			continue;
 		has_any = true;
-		retry_shares(all, p);
+		retry_shares(&rc, all, p);
 	}
-	parts_begin(parts, since);
-	all->retry_since = parts_since(parts);
+	all->retry_since = parts_round(all->host->parts);
 	return has_any;
 }
 

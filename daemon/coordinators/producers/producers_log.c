@@ -254,7 +254,6 @@ static int load_all(struct producers *all)
 
 int producers_load(struct producers *all, char *sentence)
 {
-	bool was = part_may_block(all->host->parts, true);
 	int r = producers_open_home(all);
 
 	if (!r)
@@ -269,7 +268,6 @@ int producers_load(struct producers *all, char *sentence)
 		if (part->is_open && !all->v[i]->seen_pos)
 			r = producers_scan(all, part, NULL);
 	}
-	part_may_block(all->host->parts, was);
 	if (r)
 		snprintf(sentence, SENTENCE_MAX, "%s cannot be read: %s",
 			 tenure_topic_name(&all->tenure), log_errno_name(r));
@@ -433,12 +431,10 @@ int producers_scan(struct producers *all, struct be_partition *part, struct part
 {
 	struct in_log l = { 0 };
 	struct part_cursor own;
-	bool was;
 	int r;
 
 	part_cursor_init(&own, CURSOR_PASSES_DAMAGE | CURSOR_UNFILTERED, NULL);
 	cursor = cursor ? cursor : &own;
-	was = part_may_block(all->host->parts, true);
 	r = collect(all, part, &l);
 	for (uint32_t i = 0; !r && i < l.cnt; i++) {
 		r = verify_checkpoint(l.v[i].p, cursor);
@@ -451,7 +447,6 @@ int producers_scan(struct producers *all, struct be_partition *part, struct part
 	free(l.v);
 	if (!r)
 		r = producers_find_shares(all, part);
-	part_may_block(all->host->parts, was);
 	return r;
 }
 
@@ -538,8 +533,7 @@ static bool log_differs(const struct producer *p, uint64_t pos, const char *data
 bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t len)
 {
 	uint64_t tail_pos = p->s.at.pos, from = MAX(pos, tail_pos);
-	struct parts *all = p->topic->all;
-	bool was, differs;
+	bool differs;
 
 	if (producer_start_differs(&p->start, &p->resent, pos, data, len))
 		return true;
@@ -548,8 +542,6 @@ bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t
 		return true;
 	if (pos >= tail_pos || tail_pos - pos > COMPARE_BYTES || p->is_json)
 		return false;
-	was = part_may_block(all, true);
 	differs = log_differs(p, pos, data, len);
-	part_may_block(all, was);
 	return differs;
 }

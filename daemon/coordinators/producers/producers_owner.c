@@ -223,7 +223,8 @@ int producers_begin_scan(struct producers *all, struct be_partition *part)
 	return r;
 }
 
-int producers_ready(struct producers *all, struct producer *p, struct be_why *why)
+int producers_ready(struct read_ctx *rc, struct producers *all, struct producer *p,
+		    struct be_why *why)
 {
 	int r;
 
@@ -237,7 +238,7 @@ int producers_ready(struct producers *all, struct producer *p, struct be_why *wh
 	}
 	/* The other cluster may have received the pending lines too. */
 	if (p->is_json)
-		return producers_is_outdated(p) ? 0 : producers_flush_shares(all, p, why);
+		return producers_is_outdated(p) ? 0 : producers_flush_shares(rc, all, p, why);
 	/* A new leader may lack lines that were committed but not synced. */
 	p->is_behind |= p->is_stored && p->epoch != part_leader_epoch(p->be.part);
 	if (!p->is_behind)
@@ -338,8 +339,8 @@ int producers_new_session(struct producers *all, struct producer *p, uint64_t *r
 	return 0;
 }
 
-int producers_take_step(struct producers *all, struct producer *p, const char *data, size_t len,
-			struct be_why *why)
+int producers_take_step(struct read_ctx *rc, struct producers *all, struct producer *p,
+			const char *data, size_t len, struct be_why *why)
 {
 	const char *nl;
 	bool skips;
@@ -358,7 +359,7 @@ int producers_take_step(struct producers *all, struct producer *p, const char *d
 	if (skips)
 		return producers_skip(all, p, data, len);
 	if (p->is_json)
-		return producers_take_json(all, p, data, len, why);
+		return producers_take_json(rc, all, p, data, len, why);
 	nl = memrchr(data, '\n', len);
 	if (!nl)
 		return producers_put_bytes(all, p, data, len);

@@ -172,12 +172,8 @@ static int load(struct coordinator *c, struct coord_group *g, struct be_partitio
 /* Lost records must be forgotten before new ones get their offsets. */
 static void check_end_now(struct coord_part *part)
 {
-	struct parts *all = part->p->topic->all;
-	bool was = part_may_block(all, true);
-
 	if (!part->p->far && part_has_ends(part->p))
-		qpart_check_end(part);
-	part_may_block(all, was);
+		qpart_check_end(READ_NOW, part);
 }
 
 static void restore_leases(struct coord_queue *q, struct coord_part *part)

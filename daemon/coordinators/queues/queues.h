@@ -23,9 +23,10 @@ struct queue_hooks;
 extern const struct queue_hooks queue_hooks;
 /* Like be_queue_request(), for a worker without a file. on_wake(owner) takes the place of the
  * mount's callbacks. */
-MUST_CHECK int queues_request(struct host *host, struct be_group *g, struct word line,
-			      const struct be_caller *c, void (*on_wake)(void *owner), void *owner,
-			      struct be_worker **w, struct be_why *why);
+MUST_CHECK int queues_request(struct read_ctx *rc, struct host *host, struct be_group *g,
+			      struct word line, const struct be_caller *c,
+			      void (*on_wake)(void *owner), void *owner, struct be_worker **w,
+			      struct be_why *why);
 /* Ends the holder's leases that have a higher token, without counting their deliveries. */
 void queues_return_after(struct be_group *g, const char *holder, uint64_t token);
 /* The partition may have new records. */

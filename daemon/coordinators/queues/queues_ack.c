@@ -453,7 +453,8 @@ static void begin_letter(struct coord_part *part)
 		why = got.why;
 	}
 	if (!r)
-		r = letter_begin(q->c, q->g, part->p, off, reason, strlen(reason), NULL, &why);
+		r = letter_begin(READ_NOW, q->c, q->g, part->p, off, reason, strlen(reason), NULL,
+				 &why);
 	if (r == -EINPROGRESS)
 		return;
 	if (r == -EAGAIN || r == -EBUSY || r == -EHOSTUNREACH)

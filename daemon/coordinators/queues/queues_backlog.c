@@ -17,10 +17,10 @@ int be_queue_check_peek(struct host *host, struct be_group *g, const struct iden
 }
 
 /* Waits until the partition's ends and its committed offset are up to date. */
-static int prepare(struct coordinator *c, struct coord_group *g, struct be_partition *p,
-		   struct be_why *why)
+static int prepare(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+		   struct be_partition *p, struct be_why *why)
 {
-	int r = part_is_offline(p) ? 0 : part_open(p, why);
+	int r = part_is_offline(p) ? 0 : part_open(rc, p, why);
 
 	if (r)
 		return r;
@@ -30,14 +30,15 @@ static int prepare(struct coordinator *c, struct coord_group *g, struct be_parti
 				p->number, part_state_name(part_state(p)));
 	if (!part_is_current(p))
 		return -EBUSY;
-	return coord_check_commit(c, g, p) == -EAGAIN ? -EAGAIN : coord_wait_held(c, g);
+	return coord_check_commit(rc, c, g, p) == -EAGAIN ? -EAGAIN : coord_wait_held(rc, c, g);
 }
 
-int be_queue_find_backlog(struct host *host, struct be_group *bg, struct be_partition *p,
-			  int64_t *from, int64_t *ret_to, struct be_why *why)
+int be_queue_find_backlog(struct read_ctx *rc, struct host *host, struct be_group *bg,
+			  struct be_partition *p, int64_t *from, int64_t *ret_to,
+			  struct be_why *why)
 {
 	struct coord_group *g = coord_group_of(bg);
-	int r = prepare(host->groups, g, p, why);
+	int r = prepare(rc, host->groups, g, p, why);
 	const struct coord_feed *f = g->queue ? feed_find(g->queue, p->topic) : NULL;
 	const struct coord_part *part = f && p->number < f->part_cnt ? f->parts[p->number] : NULL;
 	int64_t start, end, to;

@@ -67,9 +67,9 @@ static struct coord_part *qpart_new(struct coord_feed *f, struct be_partition *p
 	queue_init(&part->q, &f->queue->set);
 	part->feed = f;
 	part->p = p;
-	part_cursor_init(&part->scan, 0, on_scan_due);
-	part_cursor_init(&part->get, 0, on_get_due);
-	part_cursor_init(&part->stall.probe, 0, on_probe_due);
+	part_cursor_init(&part->scan, CURSOR_NONBLOCKING, on_scan_due);
+	part_cursor_init(&part->get, CURSOR_NONBLOCKING, on_get_due);
+	part_cursor_init(&part->stall.probe, CURSOR_NONBLOCKING, on_probe_due);
 	part->stall.get_off = part->stall.cold_off = -1;
 	list_init(&part->of_ready);
 	list_init(&part->of_todo);

@@ -97,15 +97,12 @@ static void report(struct coord_part *part, enum part_result result, const struc
 enum part_result qpart_get(struct coord_part *part, int64_t off, struct part_reading *ret)
 {
 	enum part_result result;
-	bool was;
 
 	if (awaits_store(part, off)) {
 		*ret = (struct part_reading){ .from = off, .to = off, .err = -EHOSTUNREACH };
 		return READ_UNAVAILABLE;
 	}
-	was = part_may_block(part->p->topic->all, false);
 	result = part_cursor_get(&part->get, part->p, off, ret);
-	part_may_block(part->p->topic->all, was);
 	report(part, result, ret);
 	if (is_failure(result) && !has_get_failed(part))
 		part->stall.get_off = off;
@@ -120,7 +117,7 @@ enum part_result qpart_get(struct coord_part *part, int64_t off, struct part_rea
 
 /* A replica may stay unsettled for as long as too few are in sync. It can still prove that it has
  * the records that the queue knows. Returns -ENODATA if it cannot. */
-static int check_unsettled(struct coord_part *part)
+static int check_unsettled(struct read_ctx *rc, struct coord_part *part)
 {
 	const struct queue *q = &part->q;
 	int32_t epoch = -1;
@@ -128,12 +125,12 @@ static int check_unsettled(struct coord_part *part)
 
 	if (part->p->far || !part->p->is_open || q->top > part_view(part->p)->end)
 		return -ENODATA;
-	r = q->epoch < 0 ? 0 : part_epoch_before(part->p, q->top, &epoch);
+	r = q->epoch < 0 ? 0 : part_epoch_before(rc, part->p, q->top, &epoch);
 	return r || epoch == q->epoch ? r : -ENODATA;
 }
 
 /* Finds the offset from which the log no longer has the records that the queue knows. */
-static int find_loss(struct coord_part *part, int64_t *ret)
+static int find_loss(struct read_ctx *rc, struct coord_part *part, int64_t *ret)
 {
 	const struct queue *q = &part->q;
 	struct be_partition *p = part->p;
@@ -142,28 +139,28 @@ static int find_loss(struct coord_part *part, int64_t *ret)
 	int r = 0;
 
 	if (!part_is_settled(p))
-		return check_unsettled(part);
+		return check_unsettled(rc, part);
 	/* Uploaded records are final. If none is from a later epoch, the store need not be read. */
 	if (uploaded && q->top <= uploaded->end && q->epoch >= uploaded->last_epoch) {
 		*ret = INT64_MAX;
 		return 0;
 	}
 	if (p->far && q->epoch >= 0)
-		return part_far_kept(p, q->top, q->epoch, ret);
+		return part_far_kept(rc, p, q->top, q->epoch, ret);
 	/* As for committed offsets, an end that can still rise proves no loss. */
 	if (q->top > end &&
 	    (p->far || (p->replica && (q->top <= part_written(p) || q->epoch >= part_epoch(p)))))
 		return -ENODATA;
 	if (p->is_open && !p->far && q->epoch >= 0)
-		r = part_find_lost(p, q->top, q->epoch, &replaced);
+		r = part_find_lost(rc, p, q->top, q->epoch, &replaced);
 	*ret = MIN(end, replaced);
 	return r == -ENODATA ? 0 : r;
 }
 
-int qpart_check_end(struct coord_part *part)
+int qpart_check_end(struct read_ctx *rc, struct coord_part *part)
 {
 	int64_t lost = INT64_MAX;
-	int r = part->q.top ? find_loss(part, &lost) : 0;
+	int r = part->q.top ? find_loss(rc, part, &lost) : 0;
 
 	/* The queue does not know the epochs of deleted records, which the log may still have. */
 	lost = MAX(lost, part_view(part->p)->start);
@@ -275,7 +272,7 @@ static int epoch_of(struct coord_part *part, enum part_result result,
 	int r = 0;
 
 	if (result == READ_GAP && part_leader_epoch(part->p) > part->q.epoch)
-		r = part_epochs(part->p, got->to - 1, &next);
+		r = part_epochs(part_cursor_ctx(&part->scan), part->p, got->to - 1, &next);
 	*ret = r ? -1 : next.leader_epoch;
 	return r == -ENODATA ? 0 : r;
 }
@@ -297,7 +294,7 @@ static enum part_result scan_batch(struct coord_part *part, int64_t end, int64_t
 		return part_cursor_fail(&part->scan, r, got);
 	/* A new leader may have replaced earlier records, too. The check reads other batches. */
 	if (part->is_checked && epoch > q->epoch) {
-		r = qpart_check_end(part);
+		r = qpart_check_end(part_cursor_ctx(&part->scan), part);
 		if (r)
 			return part_cursor_fail(&part->scan, r, got);
 		if (queue_scan_next(q) != off)
@@ -355,7 +352,7 @@ static enum part_result scan_part(struct coord_part *part, int64_t *budget,
 	if (result != READ_END)
 		return result;
 	if (must_check_end(part))
-		r = qpart_check_end(part);
+		r = qpart_check_end(part_cursor_ctx(&part->scan), part);
 	if (r && r != -ENODATA)
 		return part_cursor_fail(&part->scan, r, got);
 	qpart_check_start(part);
@@ -381,7 +378,6 @@ void feed_scan(struct coord_feed *f)
 {
 	for (int64_t budget = SCAN_RECORDS_MAX; budget > 0 && !list_is_empty(&f->todo);) {
 		struct coord_part *part = LIST_ENTRY(f->todo.next, struct coord_part, of_todo);
-		bool was = part_may_block(f->topic->all, part_cursor_must_block(&part->scan));
 		struct part_reading got;
 		enum part_result result;
 
@@ -393,7 +389,6 @@ void feed_scan(struct coord_feed *f)
 		report(part, result, &got);
 		if (result != READ_NOT_YET)
 			part->stall.has_scan_failed = is_failure(result);
-		part_may_block(f->topic->all, was);
 		budget -= SCAN_VISIT_COST;
 		list_remove(&part->of_todo);
 		qpart_changed(part);

@@ -201,19 +201,21 @@ int be_queue_open(struct be_member *m, const struct be_caller *c, void *owner,
 }
 
 /* So that a read without waiting finds every record that was acknowledged before the request. */
-static int refresh_ends(const struct receive_request *req, struct be_topic *t)
+static int refresh_ends(struct read_ctx *rc, const struct receive_request *req, struct be_topic *t)
 {
 	struct be_why why;
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		if (t->parts[i]->far && receive_request_wants(req, i) &&
-		    part_state(t->parts[i]) < PART_STALE && part_open(t->parts[i], &why) == -EAGAIN)
+		    part_state(t->parts[i]) < PART_STALE &&
+		    part_open(rc, t->parts[i], &why) == -EAGAIN)
 			r = -EAGAIN;
 	return r;
 }
 
-static int check_request(struct be_worker *w, const struct receive_request *req, struct be_why *why)
+static int check_request(struct read_ctx *rc, struct be_worker *w,
+			 const struct receive_request *req, struct be_why *why)
 {
 	const struct be_group *g = &w->queue->g->be;
 	struct be_partition *p;
@@ -225,16 +227,17 @@ static int check_request(struct be_worker *w, const struct receive_request *req,
 	r = coord_find_partition(w->queue->c, req->topic, MAX(req->partition_end, 1U) - 1, &p, why);
 	if (!r)
 		r = check_topic(w, p->topic, why);
-	return r ? r : refresh_ends(req, p->topic);
+	return r ? r : refresh_ends(rc, req, p->topic);
 }
 
-static int set_request(struct be_worker *w, const char *text, size_t len, struct be_why *why)
+static int set_request(struct read_ctx *rc, struct be_worker *w, const char *text, size_t len,
+		       struct be_why *why)
 {
 	struct receive_request req = { 0 };
 	int r = receive_request_parse(text, len, &req, why->text);
 
 	if (!r)
-		r = check_request(w, &req, why);
+		r = check_request(rc, w, &req, why);
 	if (r) {
 		receive_request_fini(&req);
 		return r;
@@ -255,7 +258,7 @@ static int set_request(struct be_worker *w, const char *text, size_t len, struct
 	return 0;
 }
 
-int queues_request(struct host *host, struct be_group *bg, struct word line,
+int queues_request(struct read_ctx *rc, struct host *host, struct be_group *bg, struct word line,
 		   const struct be_caller *c, void (*on_wake)(void *owner), void *owner,
 		   struct be_worker **w, struct be_why *why)
 {
@@ -268,7 +271,7 @@ int queues_request(struct host *host, struct be_group *bg, struct word line,
 	if (r || !own)
 		return r;
 	own->on_wake = on_wake;
-	r = set_request(own, line.text, line.len, why);
+	r = set_request(rc, own, line.text, line.len, why);
 	if (own != *w && (r || *w))
 		be_queue_close(r ? own : *w, BE_CLOSE_FINAL);
 	if (!r)
@@ -276,12 +279,12 @@ int queues_request(struct host *host, struct be_group *bg, struct word line,
 	return r;
 }
 
-int be_queue_request(struct host *host, struct be_group *g, const char *text, size_t len,
-		     const struct be_caller *c, void *owner, struct be_worker **w,
+int be_queue_request(struct read_ctx *rc, struct host *host, struct be_group *g, const char *text,
+		     size_t len, const struct be_caller *c, void *owner, struct be_worker **w,
 		     struct be_receive *ret, struct be_why *why)
 {
 	static const enum view_format formats[] = { VIEW_JSON, VIEW_JSONL, VIEW_BATCH };
-	int r = queues_request(host, g, (struct word){ text, len }, c, NULL, owner, w, why);
+	int r = queues_request(rc, host, g, (struct word){ text, len }, c, NULL, owner, w, why);
 
 	if (!r)
 		// NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a success sets *w.

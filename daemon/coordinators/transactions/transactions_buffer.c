@@ -247,8 +247,8 @@ static int check_remotely(struct transactions *all, struct txn_session *s, const
 	return -EINPROGRESS;
 }
 
-int be_txn_offsets(struct be_transaction *t, struct be_group *g, const struct be_caller *caller,
-		   const char *text, size_t len, struct be_why *why)
+int be_txn_offsets(struct read_ctx *rc, struct be_transaction *t, struct be_group *g,
+		   const struct be_caller *caller, const char *text, size_t len, struct be_why *why)
 {
 	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = txn_session_of(t);
@@ -263,8 +263,8 @@ int be_txn_offsets(struct be_transaction *t, struct be_group *g, const struct be
 	if (!r && transactions_use_holds(all))
 		r = check_remotely(all, s, g, (struct word){ text, len }, &cnt, why);
 	else if (!r)
-		r = coordinator_check_offsets(all->host->groups, g, text, len, &all->scratch, &cnt,
-					      why);
+		r = coordinator_check_offsets(rc, all->host->groups, g, text, len, &all->scratch,
+					      &cnt, why);
 	r = txn_await_records(all, s, r);
 	if (r || !cnt)
 		return r;

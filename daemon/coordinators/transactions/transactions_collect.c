@@ -69,14 +69,14 @@ static void trim(struct transactions *all)
 	int r;
 
 	k->may_trim = k->has_trimmed = data;
-	if (!data || part_open_now(data, &why) || txn_home(all, &home))
+	if (!data || part_open_now(READ_NOW, data, &why) || txn_home(all, &home))
 		return;
 	k->trim_to = MIN(first_used(k) - data_base(all->shard), part_view(data)->end);
 	if (k->trim_to <= part_view(data)->start) {
 		/* The cached end offset of a remote log can be older than the last upload. */
 		if (part_may_lack(data) || !list_is_empty(&k->uploads))
 			txn_request_trim(all);
-		else if (!part_open_since(data, k->trim_since, &why))
+		else if (!part_open_fresh(&(struct read_ctx){ .since = k->trim_since }, data, &why))
 			k->may_trim = false;
 		return;
 	}

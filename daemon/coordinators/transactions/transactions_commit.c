@@ -47,8 +47,8 @@ static int release_holds(struct txn_session *s, int r)
 	return r;
 }
 
-static int prepare_part(struct transactions *all, const char *name, struct txn_part *p,
-			struct be_why *why)
+static int prepare_part(struct read_ctx *rc, struct transactions *all, const char *name,
+			struct txn_part *p, struct be_why *why)
 {
 	if (p->kind == TXN_OFFSETS) {
 		buf_reset(&p->value);
@@ -56,7 +56,7 @@ static int prepare_part(struct transactions *all, const char *name, struct txn_p
 		if (transactions_use_holds(all))
 			return prepare_hold(all, name, p, why);
 		p->cnt = 0;
-		return coordinator_check_offsets(all->host->groups, p->group,
+		return coordinator_check_offsets(rc, all->host->groups, p->group,
 						 (const char *)p->lines.data, p->lines.len,
 						 &p->value, &p->cnt, why);
 	}
@@ -65,7 +65,8 @@ static int prepare_part(struct transactions *all, const char *name, struct txn_p
 	if (p->topic->is_mirror)
 		return why_fail(why, -EROFS, MIRROR_TEXT);
 	/* The commit needs an end offset, but a stale one will do. */
-	return (part_has_ends(p->part) ? 0 : part_open(p->part, why)) ?: part_check(p->part, why);
+	return (part_has_ends(p->part) ? 0 : part_open(rc, p->part, why))
+		       ?: part_check(p->part, why);
 }
 
 /* The data is written twice, and cannot be rejected after the decision. A commit of offsets
@@ -82,7 +83,8 @@ static int check_room(struct transactions *all, const struct txn_session *s, str
 	return r;
 }
 
-int be_txn_prepare(struct be_transaction *t, struct be_commit *ret, struct be_why *why)
+int be_txn_prepare(struct read_ctx *rc, struct be_transaction *t, struct be_commit *ret,
+		   struct be_why *why)
 {
 	struct transactions *all = txn_shard_of(t);
 	struct txn_session *s = CONTAINER_OF(t, struct txn_session, be);
@@ -96,7 +98,7 @@ int be_txn_prepare(struct be_transaction *t, struct be_commit *ret, struct be_wh
 	LIST_FOREACH(pos, &s->parts) {
 		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
 
-		r = txn_await_records(all, s, prepare_part(all, s->id->be.name, p, why));
+		r = txn_await_records(all, s, prepare_part(rc, all, s->id->be.name, p, why));
 		if (r)
 			return release_holds(s, r);
 		has_records |= p->kind == TXN_RECORDS;
@@ -167,17 +169,15 @@ bool be_txn_was_committed(struct host *host, struct be_transaction *t, const str
 	const struct txn_id *id = CONTAINER_OF(t, struct txn_session, be)->id;
 	struct be_topic *topic = c->topic ? host_topic_by_serial(host, c->topic) : NULL;
 	struct be_why why;
-	bool found = false, was;
+	bool found = false;
 
 	if (!c->number || (id && id->done_session == c->session && id->done_turn == c->turn))
 		return true;
 	if (!topic || c->partition >= topic->part_cnt)
 		return false;
-	was = part_may_block(host->parts, true);
-	if (part_open_now(topic->parts[c->partition], &why) ||
+	if (part_open_now(READ_NOW, topic->parts[c->partition], &why) ||
 	    txn_find_batch(topic->parts[c->partition], c->from, c->number, 1, &found))
 		found = false;
-	part_may_block(host->parts, was);
 	return found;
 }
 

@@ -128,13 +128,12 @@ static int find_offsets(const struct txn_lane *l, struct be_partition **ret_log)
 {
 	const struct txn_stage *st = l->stage;
 	struct be_partition *log = NULL;
-	bool is_stored = false, was = part_may_block(st->all->host->parts, true);
+	bool is_stored = false;
 	int r = coordinator_offsets_log(st->all->host->groups, l->id, &log);
 
 	if (!r && log)
 		r = txn_find_batch(log, MAX(l->from, part_view(log)->start), st->sender,
 				   l->sequence, &is_stored);
-	part_may_block(st->all->host->parts, was);
 	*ret_log = is_stored ? log : NULL;
 	return r;
 }
@@ -405,7 +404,6 @@ static int verify_lane(struct txn_lane *l, int64_t *budget)
 /* Whether every batch that remains to be copied was readable. */
 static bool is_verified(struct txn_stage *st, int64_t budget)
 {
-	bool was;
 	int r = 0;
 
 	if (st->skips)
@@ -418,10 +416,8 @@ static bool is_verified(struct txn_stage *st, int64_t budget)
 		return true;
 	if (now_of(st) < st->stopped_ms || part_cursor_is_waiting(&st->cursor))
 		return false;
-	was = part_may_block(st->all->host->parts, true);
 	for (uint32_t i = 0; !r && i < st->lane_cnt; i++)
 		r = verify_lane(st->lanes[i], &budget);
-	part_may_block(st->all->host->parts, was);
 	if (r == -EINPROGRESS)
 		host_wake(st->all->host);
 	if (!r)

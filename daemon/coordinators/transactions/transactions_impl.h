@@ -163,7 +163,7 @@ struct txn_stages {
 	int64_t timeout_ms, retire_ms, trim_ms; /* monotonic; when these jobs are due */
 	bool may_trim, is_trimming;
 	bool has_trimmed;    /* a trim has started since the shard was loaded */
-	uint64_t trim_since; /* parts_since() at the last txn_request_trim() */
+	uint64_t trim_since; /* parts_round() at the last txn_request_trim() */
 	int64_t trim_to;
 	struct completion trimmed;
 	uint32_t doubt_cnt; /* open stages whose decision may be lost */

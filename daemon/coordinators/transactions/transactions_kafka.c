@@ -547,7 +547,8 @@ static int commit(struct transactions *all, struct txn_id *id, bool ends_epoch,
 	/* A power loss must not keep the decision and lose the batches. Replicas have synced them.
 	 */
 	if (st->data_end && !data->replica)
-		r = part_open_now(data, &why) ?: part_await(data, PART_STABLE, st->data_end, token);
+		r = part_open_now(READ_NOW, data, &why)
+			    ?: part_await(data, PART_STABLE, st->data_end, token);
 	if (!r)
 		r = stage_verify(st, token);
 	if (r)

@@ -272,7 +272,6 @@ static bool has_decisions(const struct transactions *all)
 
 int txn_load(struct transactions *all, char *sentence)
 {
-	bool was = part_may_block(all->host->parts, true);
 	struct be_partition *home;
 	int r;
 
@@ -287,7 +286,6 @@ int txn_load(struct transactions *all, char *sentence)
 		r = txn_stages_recover(all);
 	for (unsigned i = 0; !r && i < STARTUP_SLICES; i++)
 		stages_copy(all);
-	part_may_block(all->host->parts, was);
 	if (r == -ENOENT)
 		return 0;
 	if (r)

@@ -45,7 +45,7 @@ int txn_home(struct transactions *all, struct be_partition **ret)
 	if (!t || all->is_away)
 		return all->is_away ? -EHOSTUNREACH : -ENOENT;
 	*ret = t->parts[all->shard];
-	return tenure_may_write(*ret) ? part_open_now(*ret, &why) : -EHOSTUNREACH;
+	return tenure_may_write(*ret) ? part_open_now(READ_NOW, *ret, &why) : -EHOSTUNREACH;
 }
 
 uint64_t transactions_user_bytes(const struct txn_shards *shards, uint32_t uid)

@@ -148,11 +148,9 @@ void txn_give_up(struct transactions *all)
 int txn_take_over(struct transactions *all)
 {
 	struct be_partition *home;
-	bool was;
 	int r;
 
 	all->is_away = false;
-	was = part_may_block(all->host->parts, true);
 	r = txn_home(all, &home);
 	if (!r)
 		r = txn_read(all, home);
@@ -160,7 +158,6 @@ int txn_take_over(struct transactions *all)
 		r = txn_drop_moved(all);
 	if (!r)
 		r = txn_stages_recover(all);
-	part_may_block(all->host->parts, was);
 	all->serials.last += MAX(SERIALS_MARGIN, SERIALS_MARGIN_PER_SHARD * all->shards->cnt);
 	if (r)
 		txn_give_up(all);

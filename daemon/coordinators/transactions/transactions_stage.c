@@ -179,7 +179,7 @@ static void free_lanes(struct txn_stage *st)
 void txn_request_trim(struct transactions *all)
 {
 	all->stages.may_trim = true;
-	all->stages.trim_since = parts_since(all->host->parts);
+	all->stages.trim_since = parts_round(all->host->parts);
 }
 
 void stage_discard(struct txn_stage *st)
@@ -266,7 +266,7 @@ static struct txn_lane *lane_new(struct txn_stage *st, const uint8_t id[16], uin
 		coordinator_announce_offsets(l->group, &l->offsets);
 	/* Only an open log has a pin. The search reports a failure. */
 	if (l->part && st->commit.flags & COMMIT_ATOMIC)
-		(void)!part_open_now(l->part, &(struct be_why){ 0 });
+		(void)!part_open_now(READ_NOW, l->part, &(struct be_why){ 0 });
 	charge(st, sizeof(*l));
 	return l;
 }

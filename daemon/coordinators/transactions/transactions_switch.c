@@ -178,7 +178,6 @@ static int append_copies(const struct be_topic *t, const struct buf *records)
 /* Loads partition 0 only to find the current records. They keep their order. */
 static int copy(struct transactions *all, const struct be_topic *t)
 {
-	bool was = part_may_block(all->host->parts, true);
 	struct copies c = { .all = all };
 	struct txn_corruption corrupt = { 0 };
 	int r = 0;
@@ -200,7 +199,6 @@ static int copy(struct transactions *all, const struct be_topic *t)
 		r = write_base(all, t->parts[i], t->part_cnt);
 	buf_fini(&c.records);
 	txn_give_up(all);
-	part_may_block(all->host->parts, was);
 	return r;
 }
 

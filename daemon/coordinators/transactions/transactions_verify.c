@@ -117,14 +117,15 @@ static void report_delay(struct txn_stage *st, int err, const struct be_why *why
 int stage_verify(struct txn_stage *st, struct completion *token)
 {
 	struct parts *parts = st->all->host->parts;
-	bool was = part_may_block(parts, false);
 	int64_t budget = STAGE_SLICE_BYTES;
 	struct be_why why;
 	int r = 0;
 
+	/* Until the decision, only the producer waits for the disk. */
+	st->cursor.flags |= CURSOR_NONBLOCKING;
 	for (uint32_t i = 0; !r && i < st->lane_cnt; i++)
 		r = lane_verify(st->lanes[i], &budget, &why);
-	part_may_block(parts, was);
+	st->cursor.flags &= ~CURSOR_NONBLOCKING;
 	if (r == -EINPROGRESS)
 		return parts_take_turn(parts, token);
 	if (r == -EAGAIN)
@@ -221,7 +222,6 @@ static int recount(void *ctx, const struct txn_key *k, const struct record *rec)
 static int check_still_missing(const struct txn_stage *st, struct be_why *why)
 {
 	struct recount c = { st, calloc((size_t)st->cnt + 1, sizeof(bool)) };
-	bool was = part_may_block(st->all->host->parts, true);
 	struct txn_corruption corrupt = { 0 };
 	struct be_partition *home;
 	uint32_t cnt = 0;
@@ -229,7 +229,6 @@ static int check_still_missing(const struct txn_stage *st, struct be_why *why)
 
 	if (!r)
 		r = txn_scan(st->all, home, recount, &c, &corrupt);
-	part_may_block(st->all->host->parts, was);
 	for (uint32_t i = 1; !r && i <= st->cnt; i++)
 		cnt += c.is_readable[i];
 	free(c.is_readable);

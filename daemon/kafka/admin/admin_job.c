@@ -428,7 +428,8 @@ void admin_control(struct admin_job *job, struct admin_item *item, const char *l
 	if (!prepare(job, item, ERROR_INVALID_REQUEST))
 		return;
 	item->error_of = error_of;
-	err = request_count(r, r->host->ops->control(r->host, &r->who, line, &item->done, &why));
+	err = request_count(
+		r, r->host->ops->control(&r->read, r->host, &r->who, line, &item->done, &why));
 	if (err && err != -EINPROGRESS)
 		take_error(item, err, why.text);
 }

@@ -34,7 +34,7 @@ static int open_topic(struct listing *l, const struct topic_key *key, struct be_
 	if (error || (*ret)->listed == pass)
 		return error;
 	(*ret)->listed = pass;
-	if (part_open_logs(*ret)) {
+	if (part_open_logs(&l->request->read, *ret)) {
 		l->is_again = true;
 		request_miss(r);
 	}
@@ -47,7 +47,7 @@ static bool find_remote_usage(struct listing *l, struct be_partition *p, struct 
 
 	if (!l->is_alone || !p->far)
 		return false;
-	if (part_refresh(p)) {
+	if (part_refresh(&l->request->read, p)) {
 		l->is_again = true;
 		request_miss(l->request);
 		return false;

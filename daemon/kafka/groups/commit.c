@@ -133,7 +133,7 @@ static int store(struct group_job *j, struct commit *c)
 	j->has_offsets = true;
 	if (is_recreated)
 		roster_on_recreated(j->roster, &c->w);
-	return coordinator_commit(j->r->host->groups, j->group, c->changes, cnt) ||
+	return coordinator_commit(&j->r->read, j->r->host->groups, j->group, c->changes, cnt) ||
 			       group_job_settle(j, ERROR_NONE)
 		       ? ERROR_REQUEST_TIMED_OUT
 		       : ERROR_NONE;
@@ -207,8 +207,8 @@ static int delete_offsets(struct group_job *j, struct word id, struct commit *c)
 		return ERROR_NON_EMPTY_GROUP;
 	find_partitions(j, c);
 	j->has_offsets = true;
-	return group_error(coordinator_delete_offsets(j->r->host->groups, j->group, c->changes,
-						      c->list.partition_cnt));
+	return group_error(coordinator_delete_offsets(&j->r->read, j->r->host->groups, j->group,
+						      c->changes, c->list.partition_cnt));
 }
 
 static void serve_delete(struct group_job *j)

@@ -159,7 +159,7 @@ static int prepare(struct group_job *j, struct word id, struct fetch *f)
 	/* An unknown member is served, because its client would pass the error to the program. */
 	if (roster_check_commit(j->roster, &f->w, true, &m) == ERROR_STALE_MEMBER_EPOCH)
 		return ERROR_STALE_MEMBER_EPOCH;
-	if (coordinator_prepare_offsets(c, j->group)) {
+	if (coordinator_prepare_offsets(&j->r->read, c, j->group)) {
 		request_miss(j->r);
 		return j->r->owner ? group_job_wait(j) : ERROR_COORDINATOR_NOT_AVAILABLE;
 	}

@@ -93,9 +93,9 @@ int share_write(struct group_job *j, enum be_group_file file, struct word lines,
 		return -ENOMEM;
 	r = call->err != -EAGAIN
 		    ? call->err
-		    : conclude(call,
-			       be_group_write(j->r->host, j->group, file, &j->caller, NULL, 0,
-					      lines.text, lines.len, &call->done, &call->why));
+		    : conclude(call, be_group_write(&j->r->read, j->r->host, j->group, file,
+						    &j->caller, NULL, 0, lines.text, lines.len,
+						    &call->done, &call->why));
 	*why = call->why;
 	return r;
 }

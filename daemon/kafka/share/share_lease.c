@@ -258,8 +258,8 @@ static int take_from_queue(struct leasing *x, struct source *s, struct word requ
 	caller = j->caller;
 	caller.tgid = x->pid;
 	caller.node = (uint32_t)x->node;
-	err = queues_request(j->r->host, j->group, request, &caller, on_wake, j->lessee, &s->worker,
-			     &why)
+	err = queues_request(&x->job->r->read, j->r->host, j->group, request, &caller, on_wake,
+			     j->lessee, &s->worker, &why)
 		      ?: be_queue_take(s->worker, &r.take, &why);
 	end_frame(&r);
 	buf_fini(&r.batch);

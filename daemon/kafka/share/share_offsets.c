@@ -82,7 +82,8 @@ static int read_rows(struct offsets *o)
 	struct group_job *j = o->job;
 	struct request *r = j->r;
 	size_t cnt = 0;
-	int err = coordinator_get_lag(r->host->groups, j->group, &r->who, &o->rows);
+	int err =
+		coordinator_get_lag(&o->job->r->read, r->host->groups, j->group, &r->who, &o->rows);
 
 	if (err == -EAGAIN)
 		request_miss(r);
@@ -308,7 +309,8 @@ static int delete_all(struct group_job *j, const struct be_topic *t)
 	for (uint32_t i = 0; v && i < t->part_cnt; i++)
 		v[i].part = t->parts[i];
 	if (v)
-		err = coordinator_delete_offsets(j->r->host->groups, j->group, v, t->part_cnt);
+		err = coordinator_delete_offsets(&j->r->read, j->r->host->groups, j->group, v,
+						 t->part_cnt);
 	j->has_offsets = true;
 	free(v);
 	return err;

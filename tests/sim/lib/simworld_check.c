@@ -99,10 +99,10 @@ static void check_part(struct world *w, unsigned k, unsigned i, struct be_partit
 	struct world_part *p = &w->topics[k].parts[i];
 	int64_t least = w->power ? p->acked : p->cnt, end;
 	struct be_why why = { 0 };
-	int r = part_open_now(bp, &why);
+	int r = part_open_now(READ_NOW, bp, &why);
 
 	if (r && w->may_fail)
-		r = part_open_now(bp, &why);
+		r = part_open_now(READ_NOW, bp, &why);
 	if (simdisk_is_stopped(w->sim))
 		return;
 	/* There is no room for a directory that nobody has asked for yet, or that is lost. */

@@ -194,9 +194,9 @@ static int read_batch(struct world *w, struct plog *log, int64_t at, const struc
 
 static int open_log(struct world *w, struct be_partition *p, struct be_why *why)
 {
-	int r = part_open_now(p, why);
+	int r = part_open_now(READ_NOW, p, why);
 
-	return r && w->may_fail ? part_open_now(p, why) : r;
+	return r && w->may_fail ? part_open_now(READ_NOW, p, why) : r;
 }
 
 /* ---- Dead letters ---- */

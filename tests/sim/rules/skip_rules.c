@@ -48,7 +48,7 @@ static int try_import(struct program *p, struct part_import *what)
 	if (leader(p) == p->c->cnt || !p->c->fleet.v[leader(p)].is_mounted)
 		return -EAGAIN;
 	part = part_at(p, leader(p));
-	if (part_open_now(part, &why))
+	if (part_open_now(READ_NOW, part, &why))
 		return -EAGAIN;
 	what->epoch = part_epoch(part);
 	return what->end ? part_import(part, what, &why)
@@ -183,7 +183,8 @@ static int32_t source_epoch(struct program *p, unsigned i)
 	struct be_why why;
 	int32_t epoch;
 
-	UNTIL(p, !part_open_now(part_at(p, i), &why) && !part_source_epoch(part_at(p, i), &epoch));
+	UNTIL(p, !part_open_now(READ_NOW, part_at(p, i), &why) &&
+			 !part_source_epoch(READ_NOW, part_at(p, i), &epoch));
 	return epoch;
 }
 
@@ -463,8 +464,8 @@ static void positions_end_before_an_uncommitted_skip(struct program *p)
 	skip(p, 10);
 	pos = part_view(part)->end_pos;
 	MUST(p, part_view(part)->end == 1);
-	MUST(p, !part_cut(part, 0, 0, pos, &cut) && cut.off == 1);
-	MUST(p, !part_offset_at(part, pos, &offset) && offset == 1);
+	MUST(p, !part_cut(READ_NOW, part, 0, 0, pos, &cut) && cut.off == 1);
+	MUST(p, !part_offset_at(READ_NOW, part, pos, &offset) && offset == 1);
 }
 
 /* ---- Failover ---- */

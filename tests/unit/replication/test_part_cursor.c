@@ -223,7 +223,7 @@ static void test_an_earlier_epoch_does_not_undo_a_truncation(void **state)
 
 	begin(&w, *state, 0, 2);
 	truncate_remotely(&w);
-	assert_int_equal(part_far_look(&w.part, LOOK_POS_OF, args, result), -EAGAIN);
+	assert_int_equal(part_far_look(READ_NOW, &w.part, LOOK_POS_OF, args, result), -EAGAIN);
 	run_round(&w, 0);
 	w.epoch = 1;
 	w.look_cnt = 0;

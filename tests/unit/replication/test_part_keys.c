@@ -88,14 +88,12 @@ static void run_rounds(unsigned cnt)
 /* Retries a call as one request, until it no longer returns -EAGAIN. */
 #define AWAIT(p, call)                                                                             \
 	({                                                                                         \
-		struct parts *all_ = (p)->topic->all;                                              \
-		const uint64_t since_ = parts_since(all_);                                         \
+		[[maybe_unused]] struct read_ctx rc = { .may_block = true,                         \
+							.since = parts_round((p)->topic->all) };   \
 		int r_ = -EAGAIN;                                                                  \
 		for (unsigned i_ = 0; r_ == -EAGAIN && i_ < ROUNDS_MAX; i_++) {                    \
 			run_rounds(i_ > 0);                                                        \
-			parts_begin(all_, since_);                                                 \
 			r_ = (call);                                                               \
-			parts_begin(all_, 0);                                                      \
 		}                                                                                  \
 		r_;                                                                                \
 	})
@@ -144,10 +142,10 @@ static void begin(struct fixture *f)
 		list_init(&n->part.feeds);
 		list_init(&n->part.fetchers);
 		if (!i)
-			assert_int_equal(part_open_now(local, &why), 0);
+			assert_int_equal(part_open_now(READ_NOW, local, &why), 0);
 		assert_int_equal(part_on_set(&n->part, 1, &set), 0);
 	}
-	assert_int_equal(AWAIT(remote, part_open(remote, &why)), 0);
+	assert_int_equal(AWAIT(remote, part_open(&rc, remote, &why)), 0);
 	part_view(remote);
 }
 
@@ -209,7 +207,7 @@ static void watch(struct be_partition *p, unsigned key, struct watcher *ret)
 static int64_t next_of(struct be_partition *p, unsigned key, int64_t offset, int64_t *ret_end)
 {
 	const struct batch *b = NULL;
-	const int r = AWAIT(p, part_key_batch(p, key_of(key), offset, &b, ret_end));
+	const int r = AWAIT(p, part_key_batch(&rc, p, key_of(key), offset, &b, ret_end));
 
 	assert_true(r || record_has_key(b->recs, key_of(key)));
 	return r ?: b->recs->offset;
@@ -284,20 +282,18 @@ static void test_a_busy_partition_starves_no_reader(void **state)
 	const struct batch *b;
 	int64_t clear_end;
 	struct watcher x;
-	uint64_t since;
+	struct read_ctx rc = {};
 
 	begin(*state);
 	put(2, "other");
 	run_rounds(8);
 	watch(remote, 1, &x);
-	since = parts_since(remote->topic->all);
-	assert_int_equal(part_key_batch(remote, key_of(1), 0, &b, &clear_end), -EAGAIN);
+	rc.since = parts_round(remote->topic->all);
+	assert_int_equal(part_key_batch(&rc, remote, key_of(1), 0, &b, &clear_end), -EAGAIN);
 	run_rounds(8);
 	put(1, "late");
 	run_rounds(8);
-	parts_begin(remote->topic->all, since);
-	assert_int_equal(part_key_batch(remote, key_of(1), 0, &b, &clear_end), -ENODATA);
-	parts_begin(remote->topic->all, 0);
+	assert_int_equal(part_key_batch(&rc, remote, key_of(1), 0, &b, &clear_end), -ENODATA);
 	assert_int_equal(clear_end, 1);
 	x.fire_cnt = 0;
 	part_key_drained(&x.watch, 0, clear_end);
@@ -377,7 +373,7 @@ static int list_next(struct be_partition *p, struct key_listing *l, char ret[sta
 	struct be_why why;
 
 	while (!item.has_value) {
-		const int r = AWAIT(p, part_open(p, &why) ?: part_key_list(p, l, &item));
+		const int r = AWAIT(p, part_open(&rc, p, &why) ?: part_key_list(&rc, p, l, &item));
 
 		if (r)
 			return r;
@@ -443,7 +439,8 @@ static int64_t next_with(struct be_partition *p, unsigned len, int64_t offset)
 	int64_t next;
 	int r;
 
-	while ((r = AWAIT(p, part_prefix_batch(p, key_of(len), offset, &b, &next))) == -EINPROGRESS)
+	while ((r = AWAIT(p, part_prefix_batch(&rc, p, key_of(len), offset, &b, &next))) ==
+	       -EINPROGRESS)
 		offset = next;
 	return r ?: b->recs->offset;
 }
@@ -490,7 +487,7 @@ static void test_a_scan_for_a_prefix_pauses(void **state)
 		put(1, "v");
 	put(3, "v");
 	run_rounds(8);
-	assert_int_equal(part_prefix_batch(local, key_of(2), 0, &b, &next), -EINPROGRESS);
+	assert_int_equal(part_prefix_batch(READ_NOW, local, key_of(2), 0, &b, &next), -EINPROGRESS);
 	assert_in_range(next, 1, 49);
 	assert_int_equal(next_with(local, 2, next), 50);
 	assert_int_equal(next_with(remote, 2, 0), 50);

@@ -92,12 +92,14 @@ static void test_everybody_gets_what_they_wait_for(void **state)
 	for (unsigned others = 0; others < PARTS; others++) {
 		begin(&w, *state);
 		for (unsigned i = 0; i < PARTS; i++) {
-			assert_int_equal(part_open(w.v[i], &why), -EAGAIN);
+			struct read_ctx rc = {};
+
+			assert_int_equal(part_open(&rc, w.v[i], &why), -EAGAIN);
 			w.done[i].token.done = on_done;
-			assert_int_equal(part_fetch(w.all, &w.done[i].token), -EINPROGRESS);
+			assert_int_equal(part_fetch(&rc, w.all, &w.done[i].token), -EINPROGRESS);
 		}
 		for (unsigned i = 0; i < others; i++)
-			assert_int_equal(part_open_now(w.v[PARTS - 2 - i], &why), 0);
+			assert_int_equal(part_open_now(READ_NOW, w.v[PARTS - 2 - i], &why), 0);
 		go_on(&w);
 		for (unsigned i = 0; i < PARTS; i++) {
 			assert_int_equal(w.done[i].cnt, 1);

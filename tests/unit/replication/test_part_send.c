@@ -72,7 +72,7 @@ static void begin(struct world *w, struct fixture *f)
 	memcpy(w->topic.id, ID, sizeof(ID));
 	w->part = (struct be_partition){ .topic = &w->topic };
 	w->v[0] = &w->part;
-	assert_int_equal(part_open_now(&w->part, &why), 0);
+	assert_int_equal(part_open_now(READ_NOW, &w->part, &why), 0);
 	assert_int_equal(part_on_set(&w->part, INCARNATION, &set), 0);
 }
 

@@ -13,26 +13,26 @@ static void compare_offset(struct world *w, int64_t offset)
 	struct part_record rec[2] = { 0 };
 	int64_t back[2] = { 0 }, cnt[2] = { 0 }, n = draw(w, 2) ? draw(w, 5) : draw(w, 2000);
 	uint64_t pos[2] = { 0 };
-	int r = AWAIT(w, part_batch(w->tiered, offset, &y));
+	int r = AWAIT(w, part_batch(&w->read, w->tiered, offset, &y));
 
-	assert_int_equal(r, part_batch(w->local, offset, &x));
+	assert_int_equal(r, part_batch(READ_NOW, w->local, offset, &x));
 	if (!r) {
 		assert_int_equal(x->head.base_offset + x->head.cnt,
 				 y->head.base_offset + y->head.cnt);
 		check_same_record(x, y, MAX(offset, x->head.base_offset));
 	}
-	assert_int_equal(AWAIT(w, part_pos_of(w->tiered, offset, &pos[1])),
-			 part_pos_of(w->local, offset, &pos[0]));
+	assert_int_equal(AWAIT(w, part_pos_of(&w->read, w->tiered, offset, &pos[1])),
+			 part_pos_of(READ_NOW, w->local, offset, &pos[0]));
 	assert_int_equal(pos[0], pos[1]);
-	assert_int_equal(AWAIT(w, part_record(w->tiered, offset, &rec[1])),
-			 part_record(w->local, offset, &rec[0]));
+	assert_int_equal(AWAIT(w, part_record(&w->read, w->tiered, offset, &rec[1])),
+			 part_record(READ_NOW, w->local, offset, &rec[0]));
 	assert_int_equal(rec[0].offset, rec[1].offset);
 	assert_int_equal(rec[0].timestamp_ms, rec[1].timestamp_ms);
 	assert_int_equal(rec[0].leader_epoch, rec[1].leader_epoch);
 	if (r)
 		return;
-	assert_int_equal(part_back(w->local, offset, n, &back[0], &cnt[0]), 0);
-	assert_int_equal(AWAIT(w, part_back(w->tiered, offset, n, &back[1], &cnt[1])), 0);
+	assert_int_equal(part_back(READ_NOW, w->local, offset, n, &back[0], &cnt[0]), 0);
+	assert_int_equal(AWAIT(w, part_back(&w->read, w->tiered, offset, n, &back[1], &cnt[1])), 0);
 	assert_int_equal(cnt[0], cnt[1]);
 	assert_true(!cnt[0] || back[0] == back[1]);
 }
@@ -43,9 +43,9 @@ static void compare_export(struct world *w, int64_t offset)
 	struct buf export = { 0 };
 	const struct batch *b;
 	int64_t next;
-	int r = AWAIT(w, part_export(w->tiered, offset, MIB, &export, &next));
+	int r = AWAIT(w, part_export(&w->read, w->tiered, offset, MIB, &export, &next));
 
-	assert_true(!r || part_batch(w->local, offset, &b) == r);
+	assert_true(!r || part_batch(READ_NOW, w->local, offset, &b) == r);
 	assert_true(r || !copy_reader_init(&reader, export.data, export.len));
 	while (!r && copy_reader_next(&reader) == 1) {
 		int64_t from = offset;
@@ -53,7 +53,7 @@ static void compare_export(struct world *w, int64_t offset)
 		offset = reader.head.base_offset + reader.head.cnt;
 		if (format_is_skip(&reader.head))
 			continue;
-		assert_int_equal(part_batch(w->local, from, &b), 0);
+		assert_int_equal(part_batch(READ_NOW, w->local, from, &b), 0);
 		assert_int_equal(offset, b->head.base_offset + b->head.cnt);
 	}
 	assert_true(r || !reader.descs_len || offset == next);
@@ -67,15 +67,15 @@ static void check_cut(struct world *w, uint64_t to)
 	struct batch_cut c;
 	uint64_t from, pos;
 
-	assert_int_equal(part_offset_at(w->local, to, &at), 0);
+	assert_int_equal(part_offset_at(READ_NOW, w->local, to, &at), 0);
 	from_off = at - draw(w, 4);
-	if (part_pos_of(w->local, from_off, &from) || from >= to)
+	if (part_pos_of(READ_NOW, w->local, from_off, &from) || from >= to)
 		return;
-	assert_int_equal(AWAIT(w, part_cut(w->tiered, from, from_off, to, &c)), 0);
+	assert_int_equal(AWAIT(w, part_cut(&w->read, w->tiered, from, from_off, to, &c)), 0);
 	assert_in_range(c.pos, from, to);
-	assert_int_equal(part_pos_of(w->local, c.off, &pos), 0);
+	assert_int_equal(part_pos_of(READ_NOW, w->local, c.off, &pos), 0);
 	assert_true(pos == c.pos || (c.pos == to && pos > to));
-	assert_int_equal(part_pos_of(w->local, at, &pos), 0);
+	assert_int_equal(part_pos_of(READ_NOW, w->local, at, &pos), 0);
 	assert_true(c.pos > from || c.is_lines || pos == from);
 }
 
@@ -86,21 +86,23 @@ static void compare_pos(struct world *w, uint64_t pos)
 	struct part_bytes b[2];
 	char bytes[2][3000];
 	size_t max = 1 + (size_t)draw(w, sizeof(bytes[0]));
-	int r = AWAIT(w, part_bytes(w->tiered, pos, max, &b[1], &next[1]));
+	int r = AWAIT(w, part_bytes(&w->read, w->tiered, pos, max, &b[1], &next[1]));
 
-	assert_int_equal(r, part_bytes(w->local, pos, max, &b[0], &next[0]));
+	assert_int_equal(r, part_bytes(READ_NOW, w->local, pos, max, &b[0], &next[0]));
 	if (!r) {
 		assert_in_range(b[1].len, 1, max);
-		assert_int_equal(part_copy(&b[0], bytes[0]) | part_copy(&b[1], bytes[1]), 0);
+		assert_int_equal(part_copy(READ_NOW, &b[0], bytes[0]) |
+					 part_copy(READ_NOW, &b[1], bytes[1]),
+				 0);
 		assert_memory_equal(bytes[0], bytes[1], MIN(b[0].len, b[1].len));
 	} else if (r != -ENODATA) {
 		assert_in_range(next[1], pos + 1, next[0]);
 	}
-	assert_int_equal(AWAIT(w, part_seek_data(w->tiered, pos, &data[1])),
-			 part_seek_data(w->local, pos, &data[0]));
+	assert_int_equal(AWAIT(w, part_seek_data(&w->read, w->tiered, pos, &data[1])),
+			 part_seek_data(READ_NOW, w->local, pos, &data[0]));
 	assert_int_equal(data[0], data[1]);
-	r = AWAIT(w, part_offset_at(w->tiered, pos, &offset[1]));
-	assert_int_equal(r, part_offset_at(w->local, pos, &offset[0]));
+	r = AWAIT(w, part_offset_at(&w->read, w->tiered, pos, &offset[1]));
+	assert_int_equal(r, part_offset_at(READ_NOW, w->local, pos, &offset[0]));
 	assert_int_equal(offset[0], offset[1]);
 	if (!r)
 		check_cut(w, pos);
@@ -112,7 +114,7 @@ static int64_t find_time(struct world *w, struct be_partition *p, const struct t
 	int r;
 
 	do
-		r = AWAIT(w, part_find_time(p, t, inside, off, stop, UINT64_MAX, &off));
+		r = AWAIT(w, part_find_time(&w->read, p, t, inside, off, stop, UINT64_MAX, &off));
 	while (r == -EINPROGRESS);
 	assert_int_equal(r, 0);
 	return off;
@@ -126,13 +128,15 @@ static void compare_time_and_epoch(struct world *w, int64_t from, int64_t stop)
 	bool inside = draw(w, 2);
 
 	t.to_ms = t.from_ms + draw(w, inside ? 20 : 2000);
-	assert_int_equal(part_offset_of_time(w->local, t.from_ms, &offset[0]), 0);
-	assert_int_equal(AWAIT(w, part_offset_of_time(w->tiered, t.from_ms, &offset[1])), 0);
+	assert_int_equal(part_offset_of_time(READ_NOW, w->local, t.from_ms, &offset[0]), 0);
+	assert_int_equal(AWAIT(w, part_offset_of_time(&w->read, w->tiered, t.from_ms, &offset[1])),
+			 0);
 	assert_int_equal(offset[0], offset[1]);
 	assert_int_equal(find_time(w, w->local, &t, inside, from, stop),
 			 find_time(w, w->tiered, &t, inside, from, stop));
-	assert_int_equal(part_epoch_end(w->local, epoch, &found[0], &offset[0]), 0);
-	assert_int_equal(AWAIT(w, part_epoch_end(w->tiered, epoch, &found[1], &offset[1])), 0);
+	assert_int_equal(part_epoch_end(READ_NOW, w->local, epoch, &found[0], &offset[0]), 0);
+	assert_int_equal(
+		AWAIT(w, part_epoch_end(&w->read, w->tiered, epoch, &found[1], &offset[1])), 0);
 	/* An epoch may end anywhere in a gap. */
 	if (w->local->log->config.compact || w->extent.start > w->tiered->log->start_offset)
 		return;
@@ -247,16 +251,20 @@ static void test_first_record_takes_three_requests(void **state)
 	assert_int_equal(gets_of(&w), 0);
 	for (unsigned i = 1; i <= 3; i++) {
 		if (i == 2)
-			assert_int_equal(AWAIT(&w, part_offset_of_time(w.tiered, NOW + 200, &off)),
-					 0);
+			assert_int_equal(
+				AWAIT(&w, part_offset_of_time(&w.read, w.tiered, NOW + 200, &off)),
+				0);
 		if (i == 3)
-			assert_int_equal(AWAIT(&w, part_offset_at(w.tiered, 2000, &off)), 0);
-		assert_int_equal(AWAIT(&w, part_pos_of(w.tiered, off, &pos)), 0);
-		assert_int_equal(AWAIT(&w, part_bytes(w.tiered, pos, MIB, &bytes, &pos)), 0);
-		assert_int_equal(AWAIT(&w, part_batch(w.tiered, off, &b)), 0);
+			assert_int_equal(AWAIT(&w, part_offset_at(&w.read, w.tiered, 2000, &off)),
+					 0);
+		assert_int_equal(AWAIT(&w, part_pos_of(&w.read, w.tiered, off, &pos)), 0);
+		assert_int_equal(AWAIT(&w, part_bytes(&w.read, w.tiered, pos, MIB, &bytes, &pos)),
+				 0);
+		assert_int_equal(AWAIT(&w, part_batch(&w.read, w.tiered, off, &b)), 0);
 		/* A read that ends at a miss does not download the next block. */
-		assert_int_equal(part_bytes(w.tiered, bytes.file_pos + bytes.len, 1, &bytes, &pos),
-				 -EAGAIN);
+		assert_int_equal(
+			part_bytes(READ_NOW, w.tiered, bytes.file_pos + bytes.len, 1, &bytes, &pos),
+			-EAGAIN);
 		turn(&w, 1);
 		turn(&w, 100000);
 		assert_int_equal(tier_cache_bytes(w.all->cache), 0);
@@ -273,19 +281,18 @@ static void test_thread_never_waits_and_download_outlives_reader(void **state)
 	begin(&w, *state, 1, TIER_CACHE_BYTES);
 	fill_and_evict(&w, 50, 20, 20);
 	simbucket_hold(w.store, BUCKET_GET, ".data.zst");
-	part_may_block(w.all, true);
 	for (unsigned i = 0; i < 5; i++) {
-		assert_int_equal(part_batch(w.tiered, 0, &b), -EAGAIN);
-		assert_true(part_defer(w.tiered));
+		assert_int_equal(part_batch(&w.read, w.tiered, 0, &b), -EAGAIN);
+		assert_true(part_defer(&w.read, w.tiered));
 		turn(&w, 1000);
-		assert_int_equal(part_batch(w.tiered, w.extent.end, &b), 0);
+		assert_int_equal(part_batch(READ_NOW, w.tiered, w.extent.end, &b), 0);
 	}
 	w.risen_cnt = 0;
 	simbucket_release(w.store);
 	for (unsigned i = 0; i < 4; i++)
 		turn(&w, 1);
 	assert_int_equal(w.risen_cnt, 1);
-	assert_int_equal(part_batch(w.tiered, 0, &b), 0);
+	assert_int_equal(part_batch(READ_NOW, w.tiered, 0, &b), 0);
 	assert_int_equal(gets_of(&w), 2);
 	end(&w);
 }
@@ -303,11 +310,12 @@ static void test_outage_skips_nothing(void **state)
 	fill_and_evict(&w, 50, 20, 20);
 	for (unsigned i = 0; i < ARRAY_CNT(errors); i++) {
 		simbucket_faults(w.store)->outage_err = errors[i];
-		assert_int_equal(AWAIT(&w, part_bytes(w.tiered, 0, 1, &bytes, &pos)),
+		assert_int_equal(AWAIT(&w, part_bytes(&w.read, w.tiered, 0, 1, &bytes, &pos)),
 				 -EHOSTUNREACH);
 		assert_non_null(strstr(part_error(w.tiered, -EHOSTUNREACH), "bucket"));
 		assert_int_equal(AWAIT(&w, next_batch(w.tiered, &off, &b)), -EHOSTUNREACH);
-		assert_int_equal(AWAIT(&w, part_offset_of_time(w.tiered, 0, &off)), -EHOSTUNREACH);
+		assert_int_equal(AWAIT(&w, part_offset_of_time(&w.read, w.tiered, 0, &off)),
+				 -EHOSTUNREACH);
 		assert_int_equal(off, 0);
 		turn(&w, 2000);
 	}
@@ -321,7 +329,7 @@ static void expect_fault(struct world *w, const char *what, const char *key)
 	const struct batch *b;
 
 	turn(w, 100000);
-	assert_int_equal(AWAIT(w, part_batch(w->tiered, 0, &b)), -EIO);
+	assert_int_equal(AWAIT(w, part_batch(&w->read, w->tiered, 0, &b)), -EIO);
 	assert_non_null(strstr(part_fault(w->tiered), what));
 	assert_non_null(strstr(part_fault(w->tiered), key));
 }
@@ -352,11 +360,11 @@ static void test_corrupt_or_missing_object_is_named(void **state)
 
 	/* Retention deletes the object while a reader waits for it. */
 	turn(&w, 100000);
-	assert_int_equal(part_batch(w.tiered, 0, &b), -EAGAIN);
+	assert_int_equal(part_batch(READ_NOW, w.tiered, 0, &b), -EAGAIN);
 	w.extent.start = off;
 	w.extent.start_pos = w.root.v[0].span.end_pos;
 	assert_int_equal(part_on_remote(w.tiered, &w.extent), 0);
-	assert_int_equal(AWAIT(&w, part_batch(w.tiered, 0, &b)), -ESTALE);
+	assert_int_equal(AWAIT(&w, part_batch(&w.read, w.tiered, 0, &b)), -ESTALE);
 	end(&w);
 }
 
@@ -370,16 +378,16 @@ static void test_reader_survives_a_replaced_manifest(void **state)
 	begin(&w, *state, 1, TIER_CACHE_BYTES);
 	fill_and_evict(&w, 50, 20, 20);
 	for (uint32_t rewrites = 0; rewrites < 2; rewrites++) {
-		assert_int_equal(AWAIT(&w, part_batch(w.tiered, 0, &b)), 0);
+		assert_int_equal(AWAIT(&w, part_batch(&w.read, w.tiered, 0, &b)), 0);
 		turn(&w, 100000);
-		assert_int_equal(part_batch(w.tiered, 90, &b), -EAGAIN);
+		assert_int_equal(part_batch(READ_NOW, w.tiered, 90, &b), -EAGAIN);
 		while ((key = simbucket_next(w.store, NULL)))
 			simbucket_remove(w.store, key);
 		stop = w.extent.end;
 		tier_manifest_fini(&w.root);
 		w.extent = (struct tier_extent){ .rewrite_cnt = rewrites };
 		upload(&w, stop, 30);
-		assert_int_equal(AWAIT(&w, part_batch(w.tiered, 90, &b)), 0);
+		assert_int_equal(AWAIT(&w, part_batch(&w.read, w.tiered, 90, &b)), 0);
 		compare_offset(&w, 0);
 	}
 	end(&w);
@@ -417,10 +425,10 @@ static uint64_t take_turns(struct world *w)
 		int64_t *off = &next[i % ARRAY_CNT(next)];
 		const struct batch *x, *y;
 
-		w->f->d->nowait = true;
-		assert_int_equal(AWAIT(w, part_batch(w->tiered, *off, &y)), 0);
-		w->f->d->nowait = false;
-		assert_int_equal(part_batch(w->local, *off, &x), 0);
+		w->read.may_block = false;
+		assert_int_equal(AWAIT(w, part_batch(&w->read, w->tiered, *off, &y)), 0);
+		w->read.may_block = true;
+		assert_int_equal(part_batch(READ_NOW, w->local, *off, &x), 0);
 		check_same_record(x, y, *off);
 		*off = x->head.base_offset + x->head.cnt;
 		turn(w, 1);
@@ -445,9 +453,9 @@ static void test_readers_pass_skips_in_parts_of_blocks(void **state)
 		int64_t *off = &next[i % ARRAY_CNT(next)];
 		struct part_record rec;
 
-		assert_int_equal(AWAIT(&w, part_record(w.tiered, *off, &rec)), 0);
-		assert_int_equal(AWAIT(&w, part_batch(w.tiered, *off, &y)), 0);
-		assert_int_equal(part_batch(w.local, *off, &x), 0);
+		assert_int_equal(AWAIT(&w, part_record(&w.read, w.tiered, *off, &rec)), 0);
+		assert_int_equal(AWAIT(&w, part_batch(&w.read, w.tiered, *off, &y)), 0);
+		assert_int_equal(part_batch(READ_NOW, w.local, *off, &x), 0);
 		assert_int_equal(x->head.base_offset, y->head.base_offset);
 		assert_int_equal(rec.offset, MAX(*off, x->head.base_offset));
 		*off = x->head.base_offset + x->head.cnt;
@@ -495,7 +503,7 @@ static void test_unreadable_spill_file_costs_a_download(void **state)
 	gets = take_turns(&w);
 	assert_int_equal(gets, 21);
 	simdisk_fail(f->sim, 1, 1, -EIO);
-	assert_int_equal(AWAIT(&w, part_batch(w.tiered, 0, &b)), 0);
+	assert_int_equal(AWAIT(&w, part_batch(&w.read, w.tiered, 0, &b)), 0);
 	assert_int_equal(b->head.base_offset, 0);
 	assert_int_equal(gets_of(&w), gets + 1);
 	end(&w);
@@ -511,7 +519,8 @@ static void test_sequential_reader_gets_several_blocks_per_request(void **state)
 	fill_and_evict(&w, 90, 80000, 10000);
 	assert_true(w.root.v[0].block_cnt >= 8);
 	for (uint64_t pos = 0; pos < w.extent.end_pos; pos += bytes.len)
-		assert_int_equal(AWAIT(&w, part_bytes(w.tiered, pos, MIB, &bytes, &next)), 0);
+		assert_int_equal(AWAIT(&w, part_bytes(&w.read, w.tiered, pos, MIB, &bytes, &next)),
+				 0);
 	assert_int_equal(gets_of(&w), 4);
 	end(&w);
 }

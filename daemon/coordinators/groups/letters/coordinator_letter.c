@@ -261,7 +261,7 @@ static int commit_letter(struct coordinator *c, struct coord_group *g, struct be
 
 	if (g->queue)
 		return c->hooks->on_letter(g->queue, p, off);
-	o = group_offset_reaches(now, off + 1) ? *now : coord_commit(c, g, p, off + 1);
+	o = group_offset_reaches(now, off + 1) ? *now : coord_commit(READ_NOW, c, g, p, off + 1);
 	return coord_end_intent(c, g, &o);
 }
 
@@ -352,10 +352,11 @@ static void retry_offset_later(struct coordinator *c, struct letter *l, int err)
 
 /* Starts the wait for the intent. A stored intent stays valid unless a power loss has cut the
  * dead-letter topic before its offset. */
-static int decide(struct coordinator *c, struct letter *l, bool is_stored, struct be_why *why)
+static int decide(struct read_ctx *rc, struct coordinator *c, struct letter *l, bool is_stored,
+		  struct be_why *why)
 {
 	struct be_partition *to = l->target.part, *home;
-	int r = part_open_now(to, why) ?: coord_home(c, l->g, &home);
+	int r = part_open_now(rc, to, why) ?: coord_home(c, l->g, &home);
 
 	if (!r && (!is_stored || part_view(to)->end < l->intent.dlq_offset)) {
 		l->target.from = l->intent.dlq_offset = part_view(to)->end;
@@ -458,7 +459,7 @@ static bool resolve_doubt(struct coordinator *c, struct letter *l, int *ret_err)
 	if (result == COMMIT_FAILED)
 		report_wait(l, failure.err, &failure.why);
 	if (result == COMMIT_DONE)
-		*ret_err = decide(c, l, true, &failure.why);
+		*ret_err = decide(READ_NOW, c, l, true, &failure.why);
 	return !*ret_err;
 }
 
@@ -587,9 +588,9 @@ static struct letter *letter_new(struct coordinator *c, struct coord_group *g,
 	return l;
 }
 
-int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partition *p, int64_t off,
-		 const char *reason, size_t reason_len, struct completion *token,
-		 struct be_why *why)
+int letter_begin(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+		 struct be_partition *p, int64_t off, const char *reason, size_t reason_len,
+		 struct completion *token, struct be_why *why)
 {
 	struct be_topic *to = NULL;
 	struct part_cursor cursor;
@@ -610,8 +611,9 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 	if (!r && !tally_has_room(&c->letter_owners, g->be.uid, 1, LETTER_CNT_MAX))
 		r = -EBUSY;
 	part_cursor_init(&cursor, 0, NULL);
+	cursor.request = rc;
 	if (!r)
-		r = part_open_now(p, why);
+		r = part_open_now(rc, p, why);
 	if (!r)
 		r = find_record(&cursor, p, off, &rec, why);
 	if (r)
@@ -633,7 +635,7 @@ int letter_begin(struct coordinator *c, struct coord_group *g, struct be_partiti
 		return -ENOMEM;
 	l->token = token;
 	l->began_ms = c->host->mono_us / 1000;
-	r = decide(c, l, false, why);
+	r = decide(rc, c, l, false, why);
 	if (r)
 		letter_free(c, l);
 	return r ? r : -EINPROGRESS;

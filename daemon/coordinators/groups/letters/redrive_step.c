@@ -265,7 +265,7 @@ int redrive_step_close(struct redrive_job *j, int *ret_err)
 			*ret_err = j->sends[i].err ?: -ESTALE;
 	}
 	marks_print(&j->marks, &metadata);
-	o = coord_commit(g->c, g, source_of(j), marks_skip(&j->marks, 0));
+	o = coord_commit(READ_NOW, g->c, g, source_of(j), marks_skip(&j->marks, 0));
 	o.metadata = word_of_buf(&metadata).text;
 	o.metadata_len = (uint32_t)metadata.len;
 	err = err ?: buf_err(&metadata) ?: redrive_write(g, NULL, &j->step, false, &o);

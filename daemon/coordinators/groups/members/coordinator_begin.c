@@ -29,7 +29,7 @@ static struct group_offset reset_to(const struct coordinator *c, const struct co
 				    struct be_partition *p, int64_t offset)
 {
 	const struct group_offset *now = group_offset_find(g->core, p->topic->id, p->number);
-	struct group_offset o = coord_commit(c, g, p, offset);
+	struct group_offset o = coord_commit(READ_NOW, c, g, p, offset);
 
 	o.order = now ? now->order : 0;
 	return o;
@@ -46,7 +46,7 @@ static struct group_offset at_end(struct coordinator *c, struct coord_group *g,
 	if (coord_knows_ends(p, &start, &end) && part_state(p) < PART_STALE)
 		return reset_to(c, g, p, end);
 	c->may_begin = true;
-	return coord_commit(c, g, p, -1);
+	return coord_commit(READ_NOW, c, g, p, -1);
 }
 
 /* Writes an entry for each partition of the topic: its end offset, or -1 if `later` is set. */
@@ -58,8 +58,8 @@ static int begin_topic(struct coordinator *c, struct coord_group *g, struct be_t
 	if (!offsets)
 		return -ENOMEM;
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		offsets[i] =
-			later ? coord_commit(c, g, t->parts[i], -1) : at_end(c, g, t->parts[i]);
+		offsets[i] = later ? coord_commit(READ_NOW, c, g, t->parts[i], -1)
+				   : at_end(c, g, t->parts[i]);
 	r = coord_write_offsets(c, g, offsets, t->part_cnt);
 	free(offsets);
 	return r;
@@ -131,13 +131,13 @@ static void coord_begin_late(struct coordinator *c, struct coord_group *g, struc
 
 /* ---- Reading ---- */
 
-int coord_check_shares(struct coordinator *c, struct be_member *m)
+int coord_check_shares(struct read_ctx *rc, struct coordinator *c, struct be_member *m)
 {
 	uint64_t now = parts_far_leaders(c->host->parts);
 	bool is_known = true;
 
 	for (unsigned i = 0; m->far_leaders != now && i < m->share_cnt; i++) {
-		int r = coord_check_commit(c, m->g, m->shares[i].part);
+		int r = coord_check_commit(rc, c, m->g, m->shares[i].part);
 
 		if (r == -EAGAIN)
 			return r;
@@ -146,7 +146,7 @@ int coord_check_shares(struct coordinator *c, struct be_member *m)
 	if (is_known)
 		m->far_leaders = now;
 	for (unsigned i = 0; i < m->share_cnt; i++)
-		if (coord_check_read(c, m->g, m->shares[i].part) == -EAGAIN)
+		if (coord_check_read(rc, c, m->g, m->shares[i].part) == -EAGAIN)
 			return -EAGAIN;
 	return 0;
 }
@@ -164,8 +164,8 @@ static int pin_start(struct coordinator *c, struct be_member *m, struct be_parti
 	return coord_write_offsets(c, m->g, &o, 1);
 }
 
-int be_member_position(struct host *host, struct be_member *m, struct be_partition *p,
-		       int64_t *ret_offset, struct be_why *why)
+int be_member_position(struct read_ctx *rc, struct host *host, struct be_member *m,
+		       struct be_partition *p, int64_t *ret_offset, struct be_why *why)
 {
 	struct coordinator *c = host->groups;
 	const struct group_offset *o;
@@ -177,16 +177,16 @@ int be_member_position(struct host *host, struct be_member *m, struct be_partiti
 	if (!r && letter_is_under_way(c, m->g, p))
 		r = -EINPROGRESS;
 	if (!r)
-		r = coord_wait_held(c, m->g);
+		r = coord_wait_held(rc, c, m->g);
 	if (!r)
-		r = coord_wait_pending(c, m->g, p);
+		r = coord_wait_pending(rc, c, m->g, p);
 	if (!r)
-		r = coord_ends(p, &start, &end, why);
+		r = coord_ends(rc, p, &start, &end, why);
 	if (!r)
 		r = begin_at_end(c, m->g, p);
 	o = group_offset_find(m->g->core, p->topic->id, p->number);
 	if (!r && o && o->offset < 0 && group_settings(m->g->core)->reset == GROUP_LATEST)
-		r = part_require_end(p, why);
+		r = part_require_end(rc, p, why);
 	if (r)
 		return r;
 	*ret_offset = coord_next_offset(m->g, p, true, start, end);
@@ -289,7 +289,7 @@ void be_member_drained(struct host *host, struct be_member *m, struct be_partiti
 	if (coord_commit_mode(m) == BE_COMMIT_MANUAL || group_offset_reaches(now, off) ||
 	    !group_holds(m->g->core, m->slot, p->topic->id, p->number, NULL))
 		return;
-	o = coord_commit(c, m->g, p, off);
+	o = coord_commit(READ_NOW, c, m->g, p, off);
 	r = coord_write_offsets(c, m->g, &o, 1);
 	if (r)
 		LOG_AT(LOG_WARN, m->g->be.name, r, "cannot commit the end offset of %s %u",
@@ -310,7 +310,7 @@ int coordinator_on_opened(struct coordinator *c, struct be_partition *p)
 			continue;
 		r = coord_lower_offset(c, g, p);
 		if (!r && !p->far)
-			r = coord_check_read(c, g, p);
+			r = coord_check_read(READ_NOW, c, g, p);
 		if (r)
 			return r;
 		coord_begin_late(c, g, p);

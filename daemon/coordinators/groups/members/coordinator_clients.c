@@ -135,9 +135,10 @@ bool coordinator_redeem(struct coordinator *c, const struct roster_receipt *rece
 
 /* ---- Offsets ---- */
 
-int coordinator_prepare_offsets(struct coordinator *c, struct be_group *g)
+int coordinator_prepare_offsets(struct read_ctx *rc, struct coordinator *c, struct be_group *g)
 {
-	return coord_wait_held(c, coord_group_of(g)) ?: coord_know_ends(c, coord_group_of(g));
+	return coord_wait_held(rc, c, coord_group_of(g))
+		       ?: coord_know_ends(rc, c, coord_group_of(g));
 }
 
 void coordinator_visit_pending(struct coordinator *c, struct be_group *g,

@@ -458,7 +458,8 @@ struct be_member *coord_own_member(struct coord_group *g, int32_t tgid,
 
 /* ---- Reading ---- */
 
-int be_member_begin(struct host *host, struct be_member *m, int32_t tgid, struct be_why *why)
+int be_member_begin(struct read_ctx *rc, struct host *host, struct be_member *m, int32_t tgid,
+		    struct be_why *why)
 {
 	struct coordinator *c = host->groups;
 	int r;
@@ -483,8 +484,8 @@ int be_member_begin(struct host *host, struct be_member *m, int32_t tgid, struct
 	/* What cannot be written now is not told: the member goes on with what it has. */
 	r = coord_settle(c, m->g);
 	if (m->slot == GROUP_NONE)
-		return be_member_begin(host, m, tgid, why);
-	return r == -ESTALE ? r : m->is_stream ? coord_check_shares(c, m) : 0;
+		return be_member_begin(rc, host, m, tgid, why);
+	return r == -ESTALE ? r : m->is_stream ? coord_check_shares(rc, c, m) : 0;
 }
 
 bool be_member_refuses(struct be_member *m)
@@ -591,7 +592,7 @@ static int commit_to(struct coordinator *c, struct be_member *m, struct be_parti
 
 	if (group_offset_reaches(now, off))
 		return 0;
-	o = coord_commit(c, m->g, p, off);
+	o = coord_commit(READ_NOW, c, m->g, p, off);
 	coord_set_read_epoch(c, m->g, p, &o);
 	r = coord_write_offsets(c, m->g, &o, 1);
 	if (!r) {
@@ -663,8 +664,8 @@ static int take_failure(struct coord_group *g, const struct be_partition *p, int
 			(long long)off, log_errno_name(r));
 }
 
-int be_member_deliver(struct host *host, struct be_member *m, struct be_partition *p, int64_t off,
-		      struct be_why *why)
+int be_member_deliver(struct read_ctx *rc, struct host *host, struct be_member *m,
+		      struct be_partition *p, int64_t off, struct be_why *why)
 {
 	struct coordinator *c = host->groups;
 	const struct group_offset *now;
@@ -693,7 +694,7 @@ int be_member_deliver(struct host *host, struct be_member *m, struct be_partitio
 	}
 	snprintf(reason, sizeof(reason), "delivered %u times without a commit",
 		 group_deliveries(&o, off));
-	r = letter_begin(c, m->g, p, off, reason, strlen(reason), 0, why);
+	r = letter_begin(rc, c, m->g, p, off, reason, strlen(reason), 0, why);
 	if (r == -EBUSY)
 		c->letters_short = true;
 	return r == -EINPROGRESS ? -EBUSY : r;

@@ -58,10 +58,11 @@ MUST_CHECK int coordinator_confirm(struct coordinator *c, struct be_group *g, bo
 MUST_CHECK bool coordinator_redeem(struct coordinator *c, const struct roster_receipt *receipt);
 
 /* Call before reading the offsets. Returns -EAGAIN like a partition. */
-MUST_CHECK int coordinator_prepare_offsets(struct coordinator *c, struct be_group *g);
+MUST_CHECK int coordinator_prepare_offsets(struct read_ctx *rc, struct coordinator *c,
+					   struct be_group *g);
 /* Appends a struct lag_row for each partition that the user may see. The rows are valid until the
  * group or a topic changes. Returns -EAGAIN like a partition. */
-MUST_CHECK int coordinator_get_lag(struct coordinator *c, struct be_group *g,
+MUST_CHECK int coordinator_get_lag(struct read_ctx *rc, struct coordinator *c, struct be_group *g,
 				   const struct identity *who, struct buf *rows);
 /* Visits each partition for which an unfinished transaction holds an offset. */
 void coordinator_visit_pending(struct coordinator *c, struct be_group *g,
@@ -93,10 +94,11 @@ struct offset_change {
 };
 
 /* These two check nothing. After a failure, some of the changes may have been made. */
-MUST_CHECK int coordinator_commit(struct coordinator *c, struct be_group *g,
+MUST_CHECK int coordinator_commit(struct read_ctx *rc, struct coordinator *c, struct be_group *g,
 				  const struct offset_change *v, size_t cnt);
-MUST_CHECK int coordinator_delete_offsets(struct coordinator *c, struct be_group *g,
-					  const struct offset_change *v, size_t cnt);
+MUST_CHECK int coordinator_delete_offsets(struct read_ctx *rc, struct coordinator *c,
+					  struct be_group *g, const struct offset_change *v,
+					  size_t cnt);
 /* Whether the group has no members and no offsets, and no Kafka consumer has joined it. */
 bool coordinator_is_unused(struct be_group *g);
 

@@ -44,7 +44,7 @@ struct hold_request {
 	uint32_t node;
 	struct buf bytes;
 	struct hold_message m; /* borrows from `bytes` */
-	uint64_t since;	       /* for parts_begin() */
+	struct read_ctx read;
 	int64_t since_ms;
 	int64_t end; /* once it has run: the end of the group's log; before that 0 */
 };
@@ -211,8 +211,8 @@ static int validate(struct coordinator *c, struct hold_request *q, struct buf *e
 	struct be_group *g = &q->g->be;
 
 	if (m->op != HOLD_ENTRIES)
-		return coordinator_check_offsets(c, g, m->data.text, m->data.len, entries, &m->cnt,
-						 why);
+		return coordinator_check_offsets(&q->read, c, g, m->data.text, m->data.len, entries,
+						 &m->cnt, why);
 	/* Without the label, Kafka clients only see another name or type in listings. */
 	if (m->flags & HOLD_SETS_LABEL)
 		(void)!coordinator_set_label(c, g, &(struct group_label){ .id = m->label });
@@ -288,22 +288,17 @@ static int end_hold(struct coordinator *c, const struct hold_request *q)
 static int run(struct coordinator *c, struct hold_request *q, struct be_why *why)
 {
 	WORK_ON_GROUP(q->g);
-	struct parts *parts = c->host->parts;
-	uint64_t since = parts_begin(parts, q->since);
-	bool was = part_may_block(parts, true);
 	struct be_partition *home;
 	int r = coord_home(c, q->g, &home);
 
 	if (!r)
 		r = q->m.op >= HOLD_COMMIT ? end_hold(c, q) : prepare(c, q, why);
-	part_may_block(parts, was);
-	parts_begin(parts, since);
 	if (!r && q->m.op != HOLD_CHECK && q->m.op != HOLD_ABORT)
 		q->end = part_written(home);
 	if (r != -EALREADY)
 		return r;
 	/* The offsets refer to records that are not visible here yet. */
-	q->since = parts_since(parts);
+	q->read.since = parts_round(c->host->parts);
 	return host_round_ms(c->host) - q->since_ms <
 			       c->host->options->config.request_timeout_ms / 2
 		       ? -EAGAIN
@@ -358,7 +353,8 @@ void coordinator_on_hold(struct coordinator *c, uint32_t node, const struct hold
 		return;
 	*q = (struct hold_request){ .g = coord_group_of(g),
 				    .node = node,
-				    .since = parts_since(c->host->parts),
+				    .read = { .may_block = true,
+					      .since = parts_round(c->host->parts) },
 				    .since_ms = host_round_ms(c->host) };
 	list_put(&c->hold_requests, &q->link);
 	hold_message_encode(m, &q->bytes);

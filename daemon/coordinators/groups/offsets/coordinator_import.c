@@ -49,7 +49,7 @@ static int store(struct coordinator *c, struct coord_group *g, struct group_impo
 		r = coordinator_set_label(c, &g->be, &label);
 	}
 	if (!r && changed_cnt)
-		r = coordinator_commit(c, &g->be, import->v, import->cnt);
+		r = coordinator_commit(READ_NOW, c, &g->be, import->v, import->cnt);
 	if (r)
 		return r;
 	if (changed_cnt || !g->import_end || g->import_term != term) {

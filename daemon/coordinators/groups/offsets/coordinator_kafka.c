@@ -69,14 +69,14 @@ static int store_changes(struct coordinator *c, struct coord_group *g, struct pe
 	for (uint32_t i = 0; g->queue && !r && i < p->cnt; i++)
 		c->hooks->on_moved(g->queue, p->parts[i], true);
 	pending_fini(p);
-	*p = (struct pending){ 0 };
+	*p = (struct pending){ .read = p->read };
 	return r || !g->queue ? r : c->hooks->store(g->queue);
 }
 
-static int apply_changes(struct coordinator *c, struct coord_group *g, bool deletes,
-			 const struct offset_change *v, size_t cnt)
+static int apply_changes(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+			 bool deletes, const struct offset_change *v, size_t cnt)
 {
-	struct pending p = { 0 };
+	struct pending p = { .read = rc };
 	struct be_why why;
 	int r = 0;
 
@@ -98,16 +98,16 @@ static int apply_changes(struct coordinator *c, struct coord_group *g, bool dele
 	return store_changes(c, g, &p, deletes, r, &why);
 }
 
-int coordinator_commit(struct coordinator *c, struct be_group *g, const struct offset_change *v,
-		       size_t cnt)
+int coordinator_commit(struct read_ctx *rc, struct coordinator *c, struct be_group *g,
+		       const struct offset_change *v, size_t cnt)
 {
-	return apply_changes(c, coord_group_of(g), false, v, cnt);
+	return apply_changes(rc, c, coord_group_of(g), false, v, cnt);
 }
 
-int coordinator_delete_offsets(struct coordinator *c, struct be_group *g,
+int coordinator_delete_offsets(struct read_ctx *rc, struct coordinator *c, struct be_group *g,
 			       const struct offset_change *v, size_t cnt)
 {
-	return apply_changes(c, coord_group_of(g), true, v, cnt);
+	return apply_changes(rc, c, coord_group_of(g), true, v, cnt);
 }
 
 bool coordinator_is_unused(struct be_group *bg)

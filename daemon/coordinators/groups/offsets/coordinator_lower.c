@@ -15,13 +15,11 @@
 static int64_t end_of(struct coordinator *c, const struct group_offset *o, struct be_partition *p,
 		      int64_t end)
 {
-	bool was = part_may_block(c->host->parts, true);
 	int64_t lost = end;
 
 	if (p->is_open && o->leader_epoch >= 0 &&
-	    part_find_lost(p, o->offset, o->leader_epoch, &lost))
+	    part_find_lost(READ_NOW, p, o->offset, o->leader_epoch, &lost))
 		lost = end;
-	part_may_block(c->host->parts, was);
 	return MIN(lost, end);
 }
 
@@ -77,7 +75,7 @@ static int lower_to(struct coordinator *c, struct coord_group *g, const struct g
 		       (long long)o.offset, p->topic->name, o.partition, (long long)end);
 		o.offset = end;
 		o.has_client_epoch = false;
-		o.leader_epoch = be_epoch_before(p, end);
+		o.leader_epoch = be_epoch_before(READ_NOW, p, end);
 	}
 	r = coord_write_offsets(c, g, &o, 1);
 	if (!r && is_beyond) {
@@ -96,23 +94,21 @@ static int64_t surviving_end(struct coordinator *c, struct be_partition *p, int6
 			     int32_t epoch)
 {
 	int64_t lost = offset;
-	bool could_block;
 	int32_t found;
 
 	PRE(offset > 0 && epoch >= 0);
 	if (p->far || !p->is_open || epoch >= MAX(part_epoch(p), part_leader_epoch(p)))
 		return offset;
-	could_block = part_may_block(c->host->parts, true);
-	if (p->replica ? part_find_lost(p, offset, epoch, &lost)
-		       : part_epoch_end(p, epoch, &found, &lost))
+	if (p->replica ? part_find_lost(READ_NOW, p, offset, epoch, &lost)
+		       : part_epoch_end(READ_NOW, p, epoch, &found, &lost))
 		lost = offset;
-	part_may_block(c->host->parts, could_block);
 	if (part_is_settled(p) && epoch < part_epoch(p))
 		lost = MIN(lost, part_written(p));
 	return MIN(MAX(lost, part_view(p)->start), offset);
 }
 
-int coord_check_commit(struct coordinator *c, struct coord_group *g, struct be_partition *p)
+int coord_check_commit(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+		       struct be_partition *p)
 {
 	const struct group_offset *o = group_offset_find(g->core, p->topic->id, p->number);
 	int64_t kept;
@@ -122,7 +118,7 @@ int coord_check_commit(struct coordinator *c, struct coord_group *g, struct be_p
 	if (part_is_away(p) || !o || o->offset <= 0 || o->leader_epoch < 0)
 		return 0;
 	if (p->far)
-		r = part_far_kept(p, o->offset, o->leader_epoch, &kept);
+		r = part_far_kept(rc, p, o->offset, o->leader_epoch, &kept);
 	else
 		kept = surviving_end(c, p, o->offset, o->leader_epoch);
 	return r || kept >= o->offset ? r : lower_to(c, g, o, p, kept);
@@ -158,10 +154,11 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 
 /* Refreshes the end of a remote partition. Returns -EAGAIN while the request is in flight, and
  * another error if no replica responds. */
-static int hear_end(const struct coordinator *c, struct be_partition *p)
+static int hear_end(struct coordinator *c, const struct coord_group *g, struct be_partition *p)
 {
+	struct read_ctx rc = { .since = coord_shard(c, g)->since };
 	struct be_why why;
-	int r = p->far ? part_open(p, &why) : 0;
+	int r = p->far ? part_open(&rc, p, &why) : 0;
 
 	return r == -EAGAIN && c->host->mono_us / 1000 - c->placing_ms >= PLACING_MS ? -ETIMEDOUT
 										     : r;
@@ -183,7 +180,7 @@ int coord_lower_offsets(struct coordinator *c, struct coord_group *g)
 		    (found->offset <= 0 && !found->run_cnt))
 			continue;
 		p = t->parts[found->partition];
-		r = hear_end(c, p);
+		r = hear_end(c, g, p);
 		if (r == -EAGAIN)
 			return r;
 		if (r || !coord_knows_ends(p, &start, &end)) {
@@ -229,7 +226,7 @@ void coord_set_epoch(struct coordinator *c, const struct coord_group *g, struct 
 	c->rewound++;
 	o->offset = end;
 	o->has_client_epoch = false;
-	o->leader_epoch = be_epoch_before(p, end);
+	o->leader_epoch = be_epoch_before(READ_NOW, p, end);
 	group_deliveries_keep(o, 0, end);
 }
 
@@ -251,13 +248,14 @@ void coord_note_read(struct coord_group *g, struct be_partition *p, int64_t end)
 	if (!read || read->end == end)
 		return;
 	if (!read->end || read->epoch != part_leader_epoch(p))
-		read->epoch = be_epoch_before(p, end);
+		read->epoch = be_epoch_before(READ_NOW, p, end);
 	if (read->epoch < 0)
 		read->epoch = part_leader_epoch(p);
 	read->end = end;
 }
 
-int coord_check_read(struct coordinator *c, struct coord_group *g, struct be_partition *p)
+int coord_check_read(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+		     struct be_partition *p)
 {
 	struct group_read *read = part_leader_epoch(p) > 0 ? find_read(g, p) : NULL;
 	const struct group_offset *o;
@@ -269,9 +267,9 @@ int coord_check_read(struct coordinator *c, struct coord_group *g, struct be_par
 	end = read->end;
 	/* Before the first read, check the commit that the previous owner has left. */
 	if (!end || read->epoch < 0)
-		r = coord_check_commit(c, g, p);
+		r = coord_check_commit(rc, c, g, p);
 	else if (p->far)
-		r = part_far_kept(p, read->end, read->epoch, &end);
+		r = part_far_kept(rc, p, read->end, read->epoch, &end);
 	else
 		end = surviving_end(c, p, read->end, read->epoch);
 	/* The records have survived into this epoch, so they need no check until the next one. */
@@ -287,10 +285,10 @@ int coord_check_read(struct coordinator *c, struct coord_group *g, struct be_par
 	return o ? lower_to(c, g, o, p, end) : 0;
 }
 
-int coord_check_loss(struct coordinator *c, struct coord_group *g, struct be_partition *p,
-		     int64_t offset, struct be_why *why)
+int coord_check_loss(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+		     struct be_partition *p, int64_t offset, struct be_why *why)
 {
-	int r = coord_check_read(c, g, p);
+	int r = coord_check_read(rc, c, g, p);
 	struct group_read *read = find_read(g, p);
 
 	if (r || !read || !read->has_loss || offset <= read->lost_off)

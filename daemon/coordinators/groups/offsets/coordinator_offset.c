@@ -75,7 +75,7 @@ int pending_put(struct coordinator *c, struct coord_group *g, struct pending *p,
 		*slot = ++p->cnt;
 	}
 	o = &p->offsets[*slot - 1];
-	*o = coord_commit(c, g, part, offset);
+	*o = coord_commit(p->read, c, g, part, offset);
 	if (!l)
 		group_deliveries_keep(o, 0, 0);
 	if (!l || !l->metadata_len)
@@ -168,7 +168,7 @@ int pending_put_line(struct coordinator *c, struct coord_group *g, const struct 
 	int r = find_permitted(c, p, l->topic, l->partition, &part, why);
 
 	if (!r)
-		r = coord_ends(part, &start, &end, why);
+		r = coord_ends(p->read, part, &start, &end, why);
 	/* The lines behind it may need others, which are recovered meanwhile. */
 	p->waits |= r == -EAGAIN;
 	if (r)
@@ -197,7 +197,7 @@ int pending_put_line(struct coordinator *c, struct coord_group *g, const struct 
 		return r;
 	}
 	p->lacks_generation |= !l->has_words;
-	r = coord_check_loss(c, g, part, l->offset, why);
+	r = coord_check_loss(p->read, c, g, part, l->offset, why);
 	if (!r)
 		r = pending_put(c, g, p, part, l->offset, l);
 	if (!r)
@@ -278,12 +278,12 @@ int pending_store(struct coordinator *c, struct coord_group *g, struct pending *
 	return 0;
 }
 
-static int write_commit(struct coordinator *c, struct coord_group *g,
+static int write_commit(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
 			const struct be_caller *caller, const char *text, size_t len,
 			struct be_why *why)
 {
 	struct request_lines lines;
-	struct pending p = { .caller = caller };
+	struct pending p = { .read = rc, .caller = caller };
 	struct commit_line l;
 	int r;
 
@@ -300,12 +300,12 @@ static int write_commit(struct coordinator *c, struct coord_group *g,
 	return r;
 }
 
-static int write_offset(struct coordinator *c, struct coord_group *g,
+static int write_offset(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
 			const struct be_caller *caller, struct be_topic *t, uint32_t partition,
 			const char *text, size_t len, struct be_why *why)
 {
 	char sentence[REQUEST_SENTENCE_LEN] = "";
-	struct pending p = { .caller = caller };
+	struct pending p = { .read = rc, .caller = caller };
 	struct commit_line l = { 0 };
 	int r = offset_line_parse(text, len, &l, sentence);
 
@@ -326,16 +326,16 @@ static int write_offset(struct coordinator *c, struct coord_group *g,
 #define SEEK_LOG_LINE_LEN 1024U
 
 /* What a position is in a log with these ends, which is opened only to look into it. */
-static int look_up(struct be_partition *p, const struct position *pos, int64_t start, int64_t end,
-		   int64_t *ret, struct be_why *why)
+static int look_up(struct read_ctx *rc, struct be_partition *p, const struct position *pos,
+		   int64_t start, int64_t end, int64_t *ret, struct be_why *why)
 {
 	bool looks = pos->kind == POSITION_LAST_N || pos->kind == POSITION_TIME_MS;
-	int r = looks && start < end ? part_open(p, why) : 0;
+	int r = looks && start < end ? part_open(rc, p, why) : 0;
 
 	if (r)
 		return r;
 	if (looks && start < end)
-		return consume_position(p, pos, ret);
+		return consume_position(rc, p, pos, ret);
 	if (pos->kind == POSITION_OFFSET)
 		*ret = pos->value;
 	else
@@ -349,12 +349,12 @@ static int put_seek(struct coordinator *c, struct coord_group *g, struct be_topi
 {
 	struct be_partition *part = t->parts[partition];
 	int64_t start, end, off;
-	int r = coord_ends(part, &start, &end, why);
+	int r = coord_ends(p->read, part, &start, &end, why);
 
 	if (!r)
-		r = look_up(part, pos, start, end, &off, why);
+		r = look_up(p->read, part, pos, start, end, &off, why);
 	if (!r && (position_needs_end(pos) || (pos->kind == POSITION_TIME_MS && off >= end)))
-		r = part_require_end(part, why);
+		r = part_require_end(p->read, part, why);
 	p->waits |= r == -EAGAIN;
 	if (r == -EAGAIN)
 		return 0;
@@ -462,11 +462,12 @@ static void log_seek(const struct coord_group *g, const struct buf *lines)
 	}
 }
 
-static int write_seek(struct coordinator *c, struct coord_group *g, const struct be_caller *caller,
-		      const char *text, size_t len, struct be_why *why)
+static int write_seek(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+		      const struct be_caller *caller, const char *text, size_t len,
+		      struct be_why *why)
 {
 	struct request_lines lines;
-	struct pending p = { .caller = caller };
+	struct pending p = { .read = rc, .caller = caller };
 	struct buf old = { 0 };
 	struct seek_line l;
 	int r;
@@ -495,7 +496,7 @@ static int write_seek(struct coordinator *c, struct coord_group *g, const struct
 /* ---- reject ---- */
 
 /* Everything that can be said before the first letter is written. */
-static int check_reject(struct coordinator *c, struct coord_group *g,
+static int check_reject(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
 			const struct be_caller *caller, const struct reject_line *l,
 			struct be_partition **ret, struct be_why *why)
 {
@@ -506,7 +507,7 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
 	int r = coord_find_partition(c, l->topic, l->partition, ret, why);
 
 	if (!r)
-		r = (*ret)->far ? part_open(*ret, why) : part_open_now(*ret, why);
+		r = part_open_fresh(rc, *ret, why);
 	if (r)
 		return r;
 	end = part_view((*ret))->end;
@@ -536,7 +537,7 @@ static int check_reject(struct coordinator *c, struct coord_group *g,
 /*
  * One line a write: several letters are several steps, and a write is applied whole or not at all.
  */
-static int write_reject(struct coordinator *c, struct coord_group *g,
+static int write_reject(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
 			const struct be_caller *caller, const char *text, size_t len,
 			struct completion *token, struct be_why *why)
 {
@@ -555,7 +556,7 @@ static int write_reject(struct coordinator *c, struct coord_group *g,
 		return why_fail(why, -EINVAL, "one write can reject only one record");
 	if (r < 0)
 		return why_fail(why, r, "%s", sentence);
-	r = check_reject(c, g, caller, &l, &p, why);
+	r = check_reject(rc, c, g, caller, &l, &p, why);
 	if (r)
 		return r;
 	if (letter_is_under_way(c, g, p))
@@ -563,7 +564,7 @@ static int write_reject(struct coordinator *c, struct coord_group *g,
 	if (!r)
 		r = letter_topic(c, g, p->topic, &to, why);
 	if (!r) {
-		r = letter_begin(c, g, p, l.offset, l.reason_len ? l.reason : "rejected",
+		r = letter_begin(rc, c, g, p, l.offset, l.reason_len ? l.reason : "rejected",
 				 l.reason_len ? l.reason_len : strlen("rejected"), token, why);
 		if (r != -EBUSY)
 			return r;
@@ -612,9 +613,10 @@ static int wait_for_records(struct coordinator *c, const struct coord_wait *w)
 	return -EINPROGRESS;
 }
 
-int be_group_write(struct host *host, struct be_group *bg, enum be_group_file file,
-		   const struct be_caller *caller, struct be_topic *t, uint32_t partition,
-		   const char *text, size_t len, struct completion *token, struct be_why *why)
+int be_group_write(struct read_ctx *rc, struct host *host, struct be_group *bg,
+		   enum be_group_file file, const struct be_caller *caller, struct be_topic *t,
+		   uint32_t partition, const char *text, size_t len, struct completion *token,
+		   struct be_why *why)
 {
 	struct coordinator *c = host->groups;
 	struct coord_group *g = coord_group_of(bg);
@@ -626,15 +628,15 @@ int be_group_write(struct host *host, struct be_group *bg, enum be_group_file fi
 		return why_fail(why, -EBUSY, "a redrive is using the group: cancel it first");
 	switch (file) {
 	case BE_GROUP_COMMIT:
-		r = write_commit(c, g, caller, text, len, why);
+		r = write_commit(rc, c, g, caller, text, len, why);
 		break;
 	case BE_GROUP_SEEK:
 		r = g->queue ? c->hooks->write(g->queue, file, caller, text, len, token, why) : 0;
 		if (!r)
-			r = write_seek(c, g, caller, text, len, why);
+			r = write_seek(rc, c, g, caller, text, len, why);
 		break;
 	case BE_GROUP_OFFSET:
-		r = write_offset(c, g, caller, t, partition, text, len, why);
+		r = write_offset(rc, c, g, caller, t, partition, text, len, why);
 		break;
 	case BE_GROUP_REJECT:
 	case BE_GROUP_ACK:
@@ -643,7 +645,7 @@ int be_group_write(struct host *host, struct be_group *bg, enum be_group_file fi
 		else if (file == BE_GROUP_ACK)
 			r = coord_refuse_group(why);
 		else
-			r = write_reject(c, g, caller, text, len, token, why);
+			r = write_reject(rc, c, g, caller, text, len, token, why);
 		break;
 	}
 	if (r == -EALREADY)

@@ -7,6 +7,7 @@
 
 /* The last offset for a partition wins. */
 struct pending {
+	struct read_ctx *read;
 	struct group_offset *offsets; /* owned; metadata borrows the text */
 	struct be_partition **parts;  /* owned */
 	uint32_t cnt, cap;

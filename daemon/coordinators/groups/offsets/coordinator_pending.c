@@ -157,7 +157,7 @@ static struct cursor entries_of(const struct list *link)
 	return entries;
 }
 
-int coord_wait_pending(struct coordinator *c, const struct coord_group *g,
+int coord_wait_pending(struct read_ctx *rc, struct coordinator *c, const struct coord_group *g,
 		       const struct be_partition *p)
 {
 	LIST_FOREACH(pos, &g->pending) {
@@ -168,8 +168,7 @@ int coord_wait_pending(struct coordinator *c, const struct coord_group *g,
 		while ((id = next_entry(&entries, &partition))) {
 			if (partition != p->number || memcmp(id, p->topic->id, 16) != 0)
 				continue;
-			parts_miss_held(c->host->parts);
-			return -EAGAIN;
+			return read_misses(rc, MISS_HELD);
 		}
 	}
 	return 0;
@@ -273,11 +272,10 @@ void coordinator_hold_offsets(struct coordinator *c, struct be_group *bg, bool h
 		parts_let_go(c->host->parts);
 }
 
-int coord_wait_held(struct coordinator *c, const struct coord_group *g)
+int coord_wait_held(struct read_ctx *rc, struct coordinator *c, const struct coord_group *g)
 {
 	if (!g->held)
 		return 0;
 	/* It takes a few milliseconds; or as long as a partition has no leader. */
-	parts_miss_held(c->host->parts);
-	return -EAGAIN;
+	return read_misses(rc, MISS_HELD);
 }

@@ -45,12 +45,13 @@ static bool commits_by_reading(const struct coord_group *g)
 	return commits;
 }
 
-int coordinator_check_offsets(struct coordinator *c, struct be_group *bg, const char *text,
-			      size_t len, struct buf *out, uint32_t *ret_cnt, struct be_why *why)
+int coordinator_check_offsets(struct read_ctx *rc, struct coordinator *c, struct be_group *bg,
+			      const char *text, size_t len, struct buf *out, uint32_t *ret_cnt,
+			      struct be_why *why)
 {
 	struct coord_group *g = coord_group_of(bg);
 	struct request_lines lines;
-	struct pending p = { 0 };
+	struct pending p = { .read = rc };
 	struct commit_line l;
 	int r = coord_begin_write(c, g, why);
 
@@ -168,7 +169,7 @@ int coordinator_put_offsets(struct coordinator *c, const uint8_t group_id[16],
 {
 	struct coord_group *g = coord_find_id(c, group_id);
 	struct be_partition *home = NULL;
-	struct pending p = { 0 };
+	struct pending p = { .read = READ_NOW };
 	WORK_ON_GROUP(g);
 	int r = !g ? 0 : g->is_quarantined ? -ENOTRECOVERABLE : coord_home(c, g, &home);
 

@@ -51,13 +51,10 @@ static bool may_read(struct coordinator *c)
 
 static enum part_result read_first(struct probe *probe, struct part_reading *got)
 {
-	struct parts *parts = probe->g->c->host->parts;
-	bool may_block = part_may_block(parts, false);
 	enum part_result result = probe->off < 0 ? part_cursor_open(&probe->cursor, got) : READ_GAP;
 
 	while (result == READ_GAP)
 		result = part_cursor_next(&probe->cursor, got);
-	part_may_block(parts, may_block);
 	return result;
 }
 
@@ -130,7 +127,8 @@ static void probe_start(struct coord_group *g, struct be_partition *p, int64_t o
 	topic_ref(p->topic);
 	c->probes.cnt++;
 	list_put(&c->probes.due, &probe->link);
-	part_cursor_init(&probe->cursor, off < 0 ? CURSOR_TO_COMMITTED : 0, on_loaded);
+	part_cursor_init(&probe->cursor, CURSOR_NONBLOCKING | (off < 0 ? CURSOR_TO_COMMITTED : 0),
+			 on_loaded);
 	part_cursor_seek(&probe->cursor, p, MAX(off, 0), INT64_MAX);
 	if (may_read(c))
 		probe_step(probe);

@@ -30,8 +30,8 @@ int64_t coord_first_offset(const struct coord_group *g, const struct be_partitio
 	return coord_next_offset(g, p, true, start, end);
 }
 
-int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun, int64_t start,
-	      int64_t end, int64_t *ret)
+int coord_lag(struct read_ctx *rc, const struct coord_group *g, struct be_partition *p,
+	      bool is_begun, int64_t start, int64_t end, int64_t *ret)
 {
 	int64_t next = coord_next_offset(g, p, is_begun, start, end);
 	struct be_why why;
@@ -44,7 +44,7 @@ int coord_lag(const struct coord_group *g, struct be_partition *p, bool is_begun
 		*ret = 0;
 	if (*ret <= 0 || !topic_may_have_gaps(p->topic) || p->far)
 		return 0;
-	r = part_open(p, &why);
+	r = part_open(rc, p, &why);
 	if (!r && part_is_drained(p, next))
 		*ret = 0;
 	return r == -EAGAIN ? r : 0;

@@ -51,7 +51,8 @@ static bool consumes(const struct group *g, const struct be_topic *t)
 	return has_offset(g, t);
 }
 
-static int put_summary(struct lister *l, struct coord_group *g, struct buf *out)
+static int put_summary(struct read_ctx *rc, struct lister *l, struct coord_group *g,
+		       struct buf *out)
 {
 	struct group_summary s = { .name = word_of(g->be.name) };
 	const struct lag_row *rows;
@@ -61,7 +62,8 @@ static int put_summary(struct lister *l, struct coord_group *g, struct buf *out)
 	if (coord_settle(l->c, g))
 		coord_touch(l->c, g);
 	buf_consume(&l->scratch, l->scratch.len);
-	r = coordinator_get_lag(l->c, &g->be, &l->who, &l->scratch) ?: coord_know_ends(l->c, g);
+	r = coordinator_get_lag(rc, l->c, &g->be, &l->who, &l->scratch)
+		    ?: coord_know_ends(rc, l->c, g);
 	if (r)
 		return r;
 	rows = (const void *)l->scratch.data;
@@ -80,7 +82,7 @@ static int put_summary(struct lister *l, struct coord_group *g, struct buf *out)
 	return 0;
 }
 
-static int put_line(struct lister *l, struct coord_group *g, struct buf *out)
+static int put_line(struct read_ctx *rc, struct lister *l, struct coord_group *g, struct buf *out)
 {
 	const bool is_wanted =
 		!l->topic || g->is_quarantined || (l->found && consumes(g->core, l->found));
@@ -88,7 +90,7 @@ static int put_line(struct lister *l, struct coord_group *g, struct buf *out)
 	if (!is_wanted || !tenure_is_held(coord_shard(l->c, g)) || !may_read(l, g))
 		return 0;
 	if (!g->is_quarantined)
-		return put_summary(l, g, out);
+		return put_summary(rc, l, g, out);
 	buf_printf(out, "%s/\n", g->be.name);
 	return 0;
 }
@@ -108,7 +110,7 @@ static int lister_fini(struct lister *l, int r, const struct buf *out)
 	return r;
 }
 
-int be_group_list(struct host *host, struct be_group *bg, const char *topic,
+int be_group_list(struct read_ctx *rc, struct host *host, struct be_group *bg, const char *topic,
 		  const struct be_caller *caller, struct buf *out, struct be_why *why)
 {
 	int r = bg->deleted ? -ESTALE : coord_refuse_away(host->groups, coord_group_of(bg), why);
@@ -126,7 +128,7 @@ int be_group_list(struct host *host, struct be_group *bg, const char *topic,
 	buf_put_u8(out, '\n');
 	/* Go on after -EAGAIN, so that the logs of all groups are opened at the same time. */
 	for (uint32_t i = 0; (!r || r == -EAGAIN) && coordinator_group_at(l.c, i); i++)
-		r = put_line(&l, l.c->groups[i], out) ?: r;
+		r = put_line(rc, &l, l.c->groups[i], out) ?: r;
 	return lister_fini(&l, r, out);
 }
 

@@ -82,7 +82,7 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 
 			if (!coord_knows_ends(p, &start, &end) || part_state(p) >= PART_STALE)
 				continue;
-			coord_lag(g, p, is_begun, start, end, &lag);
+			coord_lag(READ_NOW, g, p, is_begun, start, end, &lag);
 			if (g->queue)
 				lag = c->hooks->lag(g->queue, p, lag);
 			buf_put_str(out, "topicfs_group_lag_records");

@@ -179,8 +179,8 @@ static void put_state(struct coordinator *c, struct coord_group *g, const struct
 }
 
 /* Returns -EAGAIN while the log is being recovered. A log that cannot be opened gets no row. */
-static int add_lag_row(struct coordinator *c, struct coord_group *g, struct be_partition *p,
-		       bool is_begun, bool is_retried, struct buf *rows)
+static int add_lag_row(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+		       struct be_partition *p, bool is_begun, bool is_retried, struct buf *rows)
 {
 	struct lag_row row = lag_empty_row();
 	const struct group_offset *o;
@@ -188,10 +188,10 @@ static int add_lag_row(struct coordinator *c, struct coord_group *g, struct be_p
 	int64_t start, lag = LAG_MISSING;
 	struct be_why why;
 	bool is_known = part_state(p) < PART_STALE;
-	int r = is_known ? coord_ends(p, &start, &row.end, &why) : 0;
+	int r = is_known ? coord_ends(rc, p, &start, &row.end, &why) : 0;
 
 	if (!r && is_known)
-		r = coord_lag(g, p, is_begun, start, row.end, &lag);
+		r = coord_lag(rc, g, p, is_begun, start, row.end, &lag);
 	if (r)
 		return r == -EAGAIN ? r : 0;
 	row.topic = word_of(p->topic->name);
@@ -217,8 +217,8 @@ static int add_lag_row(struct coordinator *c, struct coord_group *g, struct be_p
 	return 0;
 }
 
-static int get_lag(struct coordinator *c, struct coord_group *g, const struct identity *login,
-		   struct buf *rows)
+static int get_lag(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
+		   const struct identity *login, struct buf *rows)
 {
 	struct buf buf = { 0 };
 	uint32_t cnt;
@@ -229,7 +229,7 @@ static int get_lag(struct coordinator *c, struct coord_group *g, const struct id
 		bool is_begun = coord_is_begun(g, topics[i]);
 
 		for (uint32_t k = 0; k < topics[i]->part_cnt; k++)
-			if (add_lag_row(c, g, topics[i]->parts[k], is_begun, r, rows))
+			if (add_lag_row(rc, c, g, topics[i]->parts[k], is_begun, r, rows))
 				r = -EAGAIN;
 	}
 	r = r ?: buf_err(&buf) ?: buf_err(rows);
@@ -265,11 +265,11 @@ static void store_queue(struct coordinator *c, struct coord_group *g)
 		(void)c->hooks->store(g->queue);
 }
 
-int coordinator_get_lag(struct coordinator *c, struct be_group *g, const struct identity *who,
-			struct buf *rows)
+int coordinator_get_lag(struct read_ctx *rc, struct coordinator *c, struct be_group *g,
+			const struct identity *who, struct buf *rows)
 {
 	store_queue(c, coord_group_of(g));
-	return get_lag(c, coord_group_of(g), who, rows);
+	return get_lag(rc, c, coord_group_of(g), who, rows);
 }
 
 /* Only a new leader can lack the records before a committed offset. */
@@ -281,7 +281,7 @@ static bool is_of_older_epoch(const struct coord_group *g, const struct be_parti
 }
 
 /* Committed offsets are not told before they are known to be no further than the logs' ends. */
-int coord_know_ends(struct coordinator *c, struct coord_group *g)
+int coord_know_ends(struct read_ctx *rc, struct coordinator *c, struct coord_group *g)
 {
 	struct be_topic **topics;
 	struct buf buf;
@@ -298,8 +298,9 @@ int coord_know_ends(struct coordinator *c, struct coord_group *g)
 
 			/* What fails is left out, or told by whoever uses it. */
 			if (part_state(p) < PART_STALE &&
-			    (coord_ends(p, &start, &end, &why) == -EAGAIN ||
-			     (is_of_older_epoch(g, p) && coord_check_commit(c, g, p) == -EAGAIN)))
+			    (coord_ends(rc, p, &start, &end, &why) == -EAGAIN ||
+			     (is_of_older_epoch(g, p) &&
+			      coord_check_commit(rc, c, g, p) == -EAGAIN)))
 				r = -EAGAIN;
 		}
 	}
@@ -317,8 +318,9 @@ static int identify(const struct coordinator *c, const struct be_caller *caller,
 		       : 0;
 }
 
-static int put_file(struct coordinator *c, enum be_text what, struct be_group *bg,
-		    const struct identity *login, struct buf *out, struct be_why *why)
+static int put_file(struct read_ctx *rc, struct coordinator *c, enum be_text what,
+		    struct be_group *bg, const struct identity *login, struct buf *out,
+		    struct be_why *why)
 {
 	struct coord_group *g = coord_group_of(bg);
 	struct buf rows = { 0 };
@@ -337,12 +339,12 @@ static int put_file(struct coordinator *c, enum be_text what, struct be_group *b
 		put_config(c, g, out);
 		break;
 	case BE_TEXT_GROUP_STATE:
-		r = coord_know_ends(c, g);
+		r = coord_know_ends(rc, c, g);
 		if (!r)
 			put_state(c, g, login, out);
 		break;
 	case BE_TEXT_GROUP_LAG:
-		r = get_lag(c, g, login, &rows);
+		r = get_lag(rc, c, g, login, &rows);
 		if (!r)
 			lag_put_text(&rows, g->queue, out);
 		buf_fini(&rows);
@@ -353,12 +355,12 @@ static int put_file(struct coordinator *c, enum be_text what, struct be_group *b
 	return r ? r : buf_err(out);
 }
 
-int be_group_text(struct host *host, enum be_text what, struct be_group *bg,
+int be_group_text(struct read_ctx *rc, struct host *host, enum be_text what, struct be_group *bg,
 		  const struct be_caller *caller, struct buf *out, struct be_why *why)
 {
 	struct coordinator *c = host->groups;
 	struct identity who;
-	int r = identify(c, caller, &who) ?: put_file(c, what, bg, &who, out, why);
+	int r = identify(c, caller, &who) ?: put_file(rc, c, what, bg, &who, out, why);
 
 	identity_fini(&who);
 	return r;
@@ -431,17 +433,18 @@ static void put_metadata(const struct group_offset *o, struct buf *out)
 }
 
 /* Without a quorum, another coordinator may have taken over unnoticed. */
-static int check_tenure(const struct tenure *t, struct be_why *why)
+static int check_tenure(struct read_ctx *rc, const struct tenure *t, struct be_why *why)
 {
 	const int r = parts_have_quorum(t->host->parts) || !t->topic
 			      ? 0
-			      : part_check_end(t->topic->parts[t->first]);
+			      : part_check_end(rc, t->topic->parts[t->first]);
 
 	return r && why ? why_fail(why, r, "there is no quorum, so the offset may be outdated") : r;
 }
 
-int be_group_offset_text(struct host *host, struct be_group *bg, struct be_topic *t,
-			 uint32_t partition, struct buf *out, struct be_why *why)
+int be_group_offset_text(struct read_ctx *rc, struct host *host, struct be_group *bg,
+			 struct be_topic *t, uint32_t partition, struct buf *out,
+			 struct be_why *why)
 {
 	const struct group_offset *o;
 	struct be_why ends_why;
@@ -449,15 +452,16 @@ int be_group_offset_text(struct host *host, struct be_group *bg, struct be_topic
 	int r = coord_refuse_away(host->groups, coord_group_of(bg), why);
 
 	if (!r)
-		r = coord_wait_held(host->groups, coord_group_of(bg));
+		r = coord_wait_held(rc, host->groups, coord_group_of(bg));
 	if (!r)
-		r = check_tenure(coord_shard(host->groups, coord_group_of(bg)), why);
+		r = check_tenure(rc, coord_shard(host->groups, coord_group_of(bg)), why);
 	if (r)
 		return r;
 	/* It may be lowered by that. One whose log cannot be opened is told as it was committed. */
 	if (!part_is_offline(t->parts[partition]) &&
-	    (coord_ends(t->parts[partition], &start, &end, &ends_why) == -EAGAIN ||
-	     coord_check_commit(host->groups, coord_group_of(bg), t->parts[partition]) == -EAGAIN))
+	    (coord_ends(rc, t->parts[partition], &start, &end, &ends_why) == -EAGAIN ||
+	     coord_check_commit(rc, host->groups, coord_group_of(bg), t->parts[partition]) ==
+		     -EAGAIN))
 		return -EAGAIN;
 	store_queue(host->groups, coord_group_of(bg));
 	o = find_offset(bg, t, partition);

@@ -258,7 +258,7 @@ static void sample_part(struct coord_group *g, struct be_partition *p, bool is_b
 	next = coord_next_offset(g, p, is_begun, start, end);
 	lag = MAX(end - next, 0);
 	if (lag && is_exact && p->is_open)
-		coord_lag(g, p, is_begun, start, end, &lag);
+		coord_lag(READ_NOW, g, p, is_begun, start, end, &lag);
 	coord_note_deleted(g, p, start);
 	if (!lag)
 		m->accounted = end;
@@ -353,8 +353,6 @@ void coord_watch_on_close(const struct be_member *m)
 static void check(struct coord_group *g, bool is_periodic)
 {
 	struct coord_watch *w = g->watch;
-	struct parts *parts = g->c->host->parts;
-	bool may_block = part_may_block(parts, false);
 	int64_t now_ms = host_round_ms(g->c->host);
 	bool refreshes = is_periodic && now_ms - w->refreshed_ms >= watch_interval_ms(g) / 4;
 
@@ -371,7 +369,6 @@ static void check(struct coord_group *g, bool is_periodic)
 	}
 	if (!w->runs.is_attended && group_settings(g->core)->health_idle_ms < 0)
 		buf_reset(&w->problems);
-	part_may_block(parts, may_block);
 }
 
 void coord_watch_check(struct coord_group *g)
