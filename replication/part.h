@@ -26,7 +26,7 @@
 #include "lib/base/list.h"
 #include "lib/base/table.h"
 #include "lib/record/batch.h"
-#include "replication/read/read_ctx.h"
+#include "replication/read/part_end.h"
 
 #include <stdio.h>
 #include <sys/uio.h>
@@ -345,50 +345,6 @@ bool part_is_led(const struct be_partition *p);
 bool part_prefetch_log(struct be_partition *p);
 /* Whether the local replica is on a new disk and has not yet recovered what the old disk had. */
 bool part_is_blank(const struct be_partition *p);
-/* Whether the view includes all committed records. A replica needs a moment after startup. */
-bool part_is_current(const struct be_partition *p);
-/*
- * Read barrier. A write can return before its records are synced, and a follower learns the high
- * watermark just after the writer gets its acknowledgement. Before reporting the end of a partition
- * of t (NULL: of any user topic), call parts_are_sure(). If it returns false, call
- * parts_make_sure(), which completes the token once the records received so far are known to be
- * committed. It returns -EINPROGRESS or -ENOMEM.
- *
- * is_status: the caller reports part_state(), so it does not wait for partitions that are not
- * online.
- */
-bool part_has_promises(const struct be_partition *p);
-bool parts_are_sure(struct parts *all, const struct be_topic *t, bool is_status);
-/* A part of that: whether this broker's role and ISR are current (part_lease.h). */
-bool parts_hold_lease(struct parts *all);
-MUST_CHECK int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
-			       struct completion *token);
-
-/* How far the offsets that this broker knows can be trusted, from best to worst. */
-enum part_state {
-	PART_ONLINE,
-	PART_NO_QUORUM, /* current when the controller was last heard */
-	PART_STALE,	/* the end may be behind, and no current replica responds */
-	PART_OFFLINE,	/* there is no leader */
-};
-enum part_state part_state(const struct be_partition *p);
-const char *part_state_name(enum part_state state);
-bool part_is_offline(const struct be_partition *p);
-/* Returns 0 if the view ends after every acknowledged record, given the read barrier. Returns
- * -EAGAIN, like part_open(), while a leader can still confirm that, and otherwise -EHOSTUNREACH. */
-MUST_CHECK int part_check_end(struct read_ctx *rc, struct be_partition *p);
-/* The same, with the reason and the remedy in `why`. */
-MUST_CHECK int part_require_end(struct read_ctx *rc, struct be_partition *p, struct be_why *why);
-/* For status files: updates the view of a partition that is read remotely. 0 or -EAGAIN. Unlike
- * part_open(), it does not wait for brokers that are down or slow; part_state() reports that. */
-MUST_CHECK int part_refresh(struct read_ctx *rc, struct be_partition *p);
-
-/* Whether records past the local view's end may be committed. */
-bool part_may_lack(const struct be_partition *p);
-/* The end of the view, or a later end that a leader has acknowledged to this broker. */
-int64_t part_known_end(struct be_partition *p);
-/* Whether the view's end is authoritative: any record once committed past it has been lost. */
-bool part_is_settled(const struct be_partition *p);
 /* After startup: whether every partition that has a leader shows all committed records. */
 bool parts_are_current(const struct parts *all);
 /* parts_keep() saves the high watermarks at a clean shutdown, so that the next run can serve
@@ -497,13 +453,11 @@ MUST_CHECK int part_open_all(struct read_ctx *rc, struct be_topic *t);
 /* The same for the local logs only. */
 MUST_CHECK int part_open_logs(struct read_ctx *rc, struct be_topic *t);
 /* The readable range, borrowed until the next call. If the log is not open, only start and end are
- * valid, and only if part_has_ends(). */
+ * valid, and only with END_KNOWN. */
 const struct part_view *part_view(struct be_partition *p);
 /* The first offset that the recovery of producers and transactions searches. On a standalone broker
  * that is the local log start, because eviction keeps the records that recovery needs. */
 int64_t part_recovery_start(struct be_partition *p);
-/* Whether the start and end offsets are known without opening the log. */
-bool part_has_ends(struct be_partition *p);
 /* A counter that rises when a remote partition is found to have a new leader, which may have lost
  * the end of the log. It also rises when reads move to or from a local replica. */
 uint64_t parts_far_leaders(const struct parts *all);

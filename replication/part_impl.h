@@ -47,6 +47,14 @@ static inline bool part_is_backlogged(const struct be_partition *p)
 	return p->log && store_is_backlogged(p->topic->all->store, p->log);
 }
 
+/* The parts of part_end_is() and part_require_end(). */
+bool part_has_ends(struct be_partition *p);
+bool part_is_current(const struct be_partition *p);
+bool part_is_offline(const struct be_partition *p);
+MUST_CHECK int part_check_end(struct read_ctx *rc, struct be_partition *p);
+/* Whether a write has returned before its records were visible. */
+bool part_has_promises(const struct be_partition *p);
+
 /* part_flush.c */
 /* Call after an append to an unreplicated partition. See part_events.on_risen for is_late. */
 void part_flush_on_appended(struct be_partition *p, bool is_late);

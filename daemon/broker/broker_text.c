@@ -59,7 +59,8 @@ static void put_nodes(struct buf *out, const char *label, const struct metadata_
 /* Without a local record to go by, "empty" would be a guess. */
 static bool knows_ends(struct be_partition *p)
 {
-	return part_has_ends(p) && (part_state(p) < PART_STALE || (p->log && part_view(p)->end));
+	return part_end_is(p, END_KNOWN) &&
+	       (part_end_is(p, END_FRESH) || (p->log && part_view(p)->end));
 }
 
 /* Of a partition in a cluster; offsets and size are those that this broker knows. */

@@ -268,7 +268,7 @@ static int check_offset(struct control *c, struct be_partition *p, const char *w
 	end = part_view(p)->end;
 	if (!strcmp(word, "latest"))
 		offset = end;
-	err = offset >= end ? part_require_end(c->read, p, c->why) : 0;
+	err = offset >= end ? part_require_end(c->read, p, END_COMPLETE, c->why) : 0;
 	if (err)
 		return err;
 	if (offset < 0)

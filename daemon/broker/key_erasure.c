@@ -82,7 +82,8 @@ static enum erase_result erase_replica(struct host *host, struct be_partition *p
 	if (!p->erasures || !p->log)
 		return !p->erasures || p->is_elsewhere ? ERASE_DONE : ERASE_BLOCKED;
 	/* An import would undo the rewrite, and a rewrite would make the upload start over. */
-	if (p->must_resume || (part_written(p) < p->erasures->keys.end && part_may_lack(p)) ||
+	if (p->must_resume ||
+	    (part_written(p) < p->erasures->keys.end && !part_end_is(p, END_COMPLETE)) ||
 	    (p->log->erased_index < target && tiering_is_replacing(host->tiering, p)))
 		return ERASE_BLOCKED;
 	return store_erase_keys(host->store, p->log, &p->erasures->keys, target);

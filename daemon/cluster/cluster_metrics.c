@@ -21,7 +21,7 @@ static void count_partition(const struct be_partition *p, struct partition_count
 
 	if (!r)
 		return;
-	counts->offline += part_is_offline(p);
+	counts->offline += part_state(p) == PART_OFFLINE;
 	counts->opening += p->opening != NULL;
 	if (!replica_leads(r))
 		return;

@@ -89,7 +89,7 @@ static int64_t confirmed_time(struct cluster *c)
 	return cnt ? times[(cnt - 1) / 2] : 0;
 }
 
-/* Returns when to send the next probe for the lease. Without a quorum, part_check_end() decides
+/* Returns when to send the next probe for the lease. Without a quorum, part_require_end() decides
  * what can be read. */
 static int64_t renew_lease(struct cluster *c)
 {

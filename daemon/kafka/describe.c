@@ -201,7 +201,7 @@ static void out_partition(struct request *r, const struct gateways *all,
 						 .in_sync = 1,
 						 .leader = (uint32_t)all->self };
 	const struct metadata_partition *mp = placed && !all->is_alone ? placed : &self;
-	bool is_offline = (placed && !placed->leader) || part_is_offline(p) ||
+	bool is_offline = (placed && !placed->leader) || part_state(p) == PART_OFFLINE ||
 			  (all->hides_leaders && r->host->ops->is_cut_off(r->host, p));
 	int32_t leader = gateways_has(all, mp->leader) ? (int32_t)mp->leader : all->self;
 	unsigned offline = offline_replicas(all, mp);

@@ -93,7 +93,7 @@ static int find_partition(struct pass *x, struct fetch_entry *e, struct be_parti
 	if (!p)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	/* Waiting for such a partition would delay the others. */
-	if (p->far && part_state(p) >= PART_STALE)
+	if (p->far && !part_end_is(p, END_FRESH))
 		return ERROR_NOT_LEADER;
 	err = request_open(x->request, p, &why);
 	if (err)

@@ -132,7 +132,7 @@ static int check_remote_end(struct request *r, struct be_partition *p)
 	struct batch_epochs last;
 	int err;
 
-	if (!p->far || !part_may_lack(p))
+	if (!p->far || part_end_is(p, END_COMPLETE))
 		return ERROR_NONE;
 	err = v->end > v->start ? part_epochs(&r->read, p, v->end - 1, &last) : -ENODATA;
 	if (err && err != -ENODATA)

@@ -303,9 +303,7 @@ bool request_barrier(struct request *r, const struct be_partition *p)
 {
 	struct parts *parts = r->host->parts;
 
-	if (r->is_sure ||
-	    ((!p->replica || part_is_led(p)) && !part_has_promises(p) && parts_hold_lease(parts)) ||
-	    parts_are_sure(parts, p->topic, true))
+	if (r->is_sure || !part_needs_barrier(p))
 		return false;
 	/* One barrier covers the request's other topics too. */
 	r->is_sure = true;
@@ -318,14 +316,14 @@ bool request_barrier(struct request *r, const struct be_partition *p)
 /* Whether the offset is past the end that this broker knows, or it knows none. */
 static bool may_be_past_end(struct be_partition *p, int64_t offset)
 {
-	return offset > 0 && (!part_has_ends(p) || offset > part_view(p)->end);
+	return offset > 0 && (!part_end_is(p, END_KNOWN) || offset > part_view(p)->end);
 }
 
 bool request_find_end(struct request *r, struct be_partition *p, int64_t offset)
 {
 	struct be_why why;
 
-	return may_be_past_end(p, offset) && !part_is_offline(p) &&
+	return may_be_past_end(p, offset) && part_state(p) != PART_OFFLINE &&
 	       (request_open(r, p, &why) == -EAGAIN || request_barrier(r, p));
 }
 
@@ -333,7 +331,8 @@ bool request_find_end(struct request *r, struct be_partition *p, int64_t offset)
  * are delivered again, but none is skipped. */
 bool is_past_end(struct be_partition *p, int64_t offset)
 {
-	return may_be_past_end(p, offset) && part_has_ends(p) && !part_may_lack(p);
+	return may_be_past_end(p, offset) && part_end_is(p, END_KNOWN) &&
+	       part_end_is(p, END_COMPLETE);
 }
 
 /* ---- Topics ---- */

@@ -49,10 +49,10 @@ static unsigned count_lagging(const struct tiering *all)
 	unsigned cnt = 0;
 
 	LIST_FOREACH(pos, &all->checks) {
-		const struct be_partition *p = LIST_ENTRY(pos, struct tier_part, check.link)->part;
+		struct be_partition *p = LIST_ENTRY(pos, struct tier_part, check.link)->part;
 
 		cnt += !p->is_elsewhere && p->topic->tiering->uploads &&
-		       (p->far || part_state(p) >= PART_STALE);
+		       (p->far || !part_end_is(p, END_FRESH));
 	}
 	return cnt;
 }
@@ -213,7 +213,7 @@ static int64_t awaited_end(struct be_partition *p)
 		return tier_committed_end(p);
 	if (p->is_elsewhere)
 		return 0;
-	return part_has_ends(p) ? part_view(p)->end : INT64_MAX;
+	return part_end_is(p, END_KNOWN) ? part_view(p)->end : INT64_MAX;
 }
 
 void tiering_flush(struct tiering *all)

@@ -146,7 +146,7 @@ static int read_partition(struct read_ctx *rc, struct offsets_copy *c, struct be
 	int64_t *next = &c->next[c->idx];
 	int r;
 
-	if (!p->replica && part_has_ends(p) && part_view(p)->end == *next)
+	if (!p->replica && part_end_is(p, END_KNOWN) && part_view(p)->end == *next)
 		return 0;
 	r = part_open(rc, p, why);
 	if (r)
@@ -252,12 +252,13 @@ static int read_end(struct read_ctx *rc, struct be_partition *p, int64_t *ret)
 
 	if (p->far)
 		r = part_refresh(rc, p);
-	else if (!p->must_resume && !part_has_ends(p))
+	else if (!p->must_resume && !part_end_is(p, END_KNOWN))
 		r = part_open(rc, p, &why);
 	if (r == -EAGAIN)
 		return r;
 	*ret = INT64_MAX;
-	if (r || part_state(p) >= PART_STALE || (p->far && part_may_lack(p)) || !part_has_ends(p))
+	if (r || !part_end_is(p, END_FRESH) || (p->far && !part_end_is(p, END_COMPLETE)) ||
+	    !part_end_is(p, END_KNOWN))
 		return 0;
 	*ret = MAX(part_known_end(p), part_written(p));
 	if (*ret <= part_view(p)->start)

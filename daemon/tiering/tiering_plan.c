@@ -218,7 +218,7 @@ static bool must_repair(struct tiering *all, struct tier_part *tp)
 {
 	if (!tp->repair.is_wanted || all->is_suspended)
 		return false;
-	if (!tp->part->must_resume && part_may_lack(tp->part)) {
+	if (!tp->part->must_resume && !part_end_is(tp->part, END_COMPLETE)) {
 		tier_schedule(all, tp, host_round_ms(all->host) + BLOCKED_MS);
 		return false;
 	}

@@ -691,7 +691,7 @@ static void begin(struct tier_job *j)
 	j->tp->repair.is_running = true;
 	/* This is asked only once, because each append makes a follower unsure for a moment. A new
 	 * leader epoch ends the job. */
-	x->trusts_log = !j->part->must_resume && !part_may_lack(j->part);
+	x->trusts_log = !j->part->must_resume && part_end_is(j->part, END_COMPLETE);
 	x->level = j->part->log->config.pack_level;
 	x->u.extent = j->remote.extent;
 	x->at = x->u.extent.start;

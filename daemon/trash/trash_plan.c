@@ -70,12 +70,12 @@ static enum content probe(struct be_topic *t, unsigned *budget)
 		struct be_partition *p = t->parts[i];
 		bool is_open;
 
-		if (part_is_offline(p))
+		if (part_state(p) == PART_OFFLINE)
 			break;
 		--*budget;
 		is_open = !part_open(&(struct read_ctx){ .since = at->since }, p, &why);
 		at->has_records = is_open && part_view(p)->start < part_view(p)->end;
-		is_pending |= !is_open || part_may_lack(p);
+		is_pending |= !is_open || !part_end_is(p, END_COMPLETE);
 		at->empty_cnt += !is_pending;
 	}
 	return at->has_records		      ? CONTENT_RECORDS

@@ -353,7 +353,7 @@ static int position(struct read_ctx *rc, struct fs *fs, struct handle *h, struct
 
 	if (r || g->positioned)
 		return r;
-	if (!part_has_ends(g->part))
+	if (!part_end_is(g->part, END_KNOWN))
 		r = part_open(rc, g->part, why);
 	if (!r)
 		r = be_member_position(rc, fs->host, h->member, g->part, &g->next, why);
@@ -366,7 +366,8 @@ static int position(struct read_ctx *rc, struct fs *fs, struct handle *h, struct
 /* Whether there is a record behind `next`. Of a log that cannot be opened: a read tells why. */
 static bool has_from(const struct give *g, int64_t next)
 {
-	return next < give_end(g) && (!part_has_ends(g->part) || next < part_view(g->part)->end);
+	return next < give_end(g) &&
+	       (!part_end_is(g->part, END_KNOWN) || next < part_view(g->part)->end);
 }
 
 /* Whether a partition whose position is known has something to give now. */

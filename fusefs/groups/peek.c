@@ -209,7 +209,7 @@ static int load_block(struct read_ctx *rc, struct handle *h, const struct be_top
 	int r = part ? part_open(rc, part, why) : -ESTALE;
 
 	/* A replica may still be catching up after a failover. */
-	if (!r && k->block.to > part_view(part)->end && !part_is_settled(part))
+	if (!r && k->block.to > part_view(part)->end && !part_end_is(part, END_SETTLED))
 		return fail(why, -EHOSTUNREACH,
 			    "no up-to-date replica of the partition is available");
 	if (!r)

@@ -56,9 +56,8 @@ static int note_end(struct read_ctx *rc, struct be_partition *p, int64_t *off, s
 
 	if (*off != END_UNKNOWN || part_state(p) != PART_ONLINE)
 		return 0;
-	if (p->far || !part_has_ends(p))
-		r = part_open(rc, p, why);
-	if (!r && part_is_current(p))
+	r = part_require_end(rc, p, END_FRESH, why);
+	if (!r && part_end_is(p, END_CAUGHT_UP))
 		*off = part_view(p)->end;
 	return r;
 }
@@ -115,8 +114,8 @@ static int check_give(struct read_ctx *rc, struct give *g, struct be_why *why)
 	if (r || (g->positioned && g->next >= give_end(g)))
 		return r;
 	/* The log has lost its last records. */
-	if (g->positioned && part_is_settled(g->part) && g->next >= part_view(g->part)->end &&
-	    give_end(g) != INT64_MAX)
+	if (g->positioned && part_end_is(g->part, END_SETTLED) &&
+	    g->next >= part_view(g->part)->end && give_end(g) != INT64_MAX)
 		return check_online(g->part, why);
 	return check_online(g->part, why) ?: -ENOMSG;
 }
@@ -154,7 +153,7 @@ int stream_limit_worker(struct read_ctx *rc, struct fs *fs, struct handle *h, st
 		struct be_partition *p = t->parts[i];
 
 		if (ends->offs[i] == END_UNKNOWN && part_state(p) == PART_ONLINE &&
-		    part_has_ends(p) && part_is_current(p))
+		    part_end_is(p, END_KNOWN) && part_end_is(p, END_CAUGHT_UP))
 			ends->offs[i] = part_view(p)->end;
 	}
 	be_queue_limit(w, ends ? ends->offs : NULL, t && !topic_is_gone(t) ? ends->cnt : 0,
@@ -171,7 +170,7 @@ int stream_worker_ends(struct fs *fs, struct handle *h, bool is_restoring, unsig
 
 	for (uint32_t i = 0; h->options.until_end && !r && i < t->part_cnt; i++) {
 		r = check_online(t->parts[i], why);
-		waits |= !part_is_current(t->parts[i]);
+		waits |= !part_end_is(t->parts[i], END_CAUGHT_UP);
 	}
 	return r ? r : waits && !(flags & READ_HAS_WAITED) ? -ENOMSG : 0;
 }

@@ -53,7 +53,8 @@ int key_merge_open(struct read_ctx *rc, struct key_merge *m, struct be_why *why)
 	int r = part_open_all(rc, t);
 
 	for (uint32_t i = 0; !r && i < m->part_cnt; i++)
-		r = part_open(rc, t->parts[i], why) ?: part_require_end(rc, t->parts[i], why);
+		r = part_open(rc, t->parts[i], why)
+			    ?: part_require_end(rc, t->parts[i], END_COMPLETE, why);
 	return r;
 }
 

@@ -195,7 +195,7 @@ static bool has_gap(struct prefix_reader *r, struct be_partition *p)
 		skip_quiet(r, p->number);
 	if (*next < v->start && part_has_whole_history(p))
 		*next = v->start;
-	return *next < v->start || (*next > v->end && part_is_settled(p));
+	return *next < v->start || (*next > v->end && part_end_is(p, END_SETTLED));
 }
 
 /* Another broker may have chosen the offsets, and this one must have reached them. */
@@ -207,7 +207,7 @@ static int check_offsets(struct read_ctx *rc, struct prefix_reader *r, const str
 		if (has_gap(r, p))
 			return -ESTALE;
 		if (r->next[i] > part_view(p)->end)
-			return part_check_end(rc, p) ?: -EHOSTUNREACH;
+			return part_require_end(rc, p, END_COMPLETE, NULL) ?: -EHOSTUNREACH;
 	}
 	return 0;
 }

@@ -18,7 +18,7 @@ int key_value_find(struct read_ctx *rc, struct be_partition *p, const struct key
 	int r = part_open(rc, p, why);
 
 	if (!r)
-		r = part_require_end(rc, p, why);
+		r = part_require_end(rc, p, END_COMPLETE, why);
 	if (r)
 		return r;
 	r = part_key_last(rc, p, d->key, &b);

@@ -216,7 +216,7 @@ static int open_reader(struct read_ctx *rc, struct handle *h, struct be_why *why
 		snprintf(why->text, sizeof(why->text),
 			 "the offset is past the last known end, and the partition's state is %s",
 			 part_state_name(part_state(h->part)));
-		return part_check_end(rc, h->part) ?: -EHOSTUNREACH;
+		return part_require_end(rc, h->part, END_COMPLETE, NULL) ?: -EHOSTUNREACH;
 	}
 	return h->view.is_plain || h->view.is_range || position_needs_end(&h->view.from)
 		       ? consume_check_end(rc, h, why)
@@ -584,7 +584,7 @@ static bool has_lost_end(struct handle *h, uint64_t off)
 	uint64_t plain, left, end = part_view(h->part)->end_pos;
 
 	if (!bytes_of(h)->resolved || !translate(h, off, &plain, &left) || plain <= end ||
-	    !part_is_settled(h->part) || run_begin(h, off, end))
+	    !part_end_is(h->part, END_SETTLED) || run_begin(h, off, end))
 		return false;
 	h->is_beyond = true;
 	h->met_end = part_view(h->part)->end;

@@ -29,7 +29,9 @@ static uint64_t sum_partitions(struct read_ctx *rc, struct be_topic *t)
 		struct be_partition *p = t->parts[i];
 		const struct part_view *v = part_view(p);
 
-		sum += p->is_open && !part_check_end(rc, p) ? v->end_pos - v->start_pos : 1;
+		sum += p->is_open && !part_require_end(rc, p, END_COMPLETE, NULL)
+			       ? v->end_pos - v->start_pos
+			       : 1;
 	}
 	return sum;
 }

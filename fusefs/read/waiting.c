@@ -62,7 +62,7 @@ int consume_check_end(struct read_ctx *rc, const struct handle *h, struct be_why
 		struct be_partition *p = h->part ?: h->topic->parts[i];
 		const bool is_within =
 			to->kind == POSITION_OFFSET && to->value <= part_view(p)->end;
-		const int r = is_within ? 0 : part_require_end(rc, p, why);
+		const int r = is_within ? 0 : part_require_end(rc, p, END_COMPLETE, why);
 
 		if (r)
 			return r;
@@ -138,7 +138,7 @@ static int check_ends(struct read_ctx *rc, struct handle *h, struct be_why *why)
 
 		if (err == -EAGAIN) {
 			r = err;
-		} else if (err || part_may_lack(part)) {
+		} else if (err || !part_end_is(part, END_COMPLETE)) {
 			snprintf(
 				why->text, sizeof(why->text),
 				"cannot tell whether partition %u has new records; its state is %s",

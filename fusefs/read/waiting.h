@@ -31,7 +31,7 @@ void consume_reply_end(struct file_read *rd);
 /* Fails a non-blocking read of Kafka batches if no broker can serve it. One Fetch reads many
  * partitions, and an offline one must not delay the others. */
 bool consume_fail_offline(struct file_read *rd);
-/* Fails like part_check_end() if the ends that the file depends on might be too low. */
+/* Fails like part_require_end() if the ends that the file depends on might be too low. */
 MUST_CHECK int consume_check_end(struct read_ctx *rc, const struct handle *h, struct be_why *why);
 /* ESTALE, and why: retention removed what was asked for, or the log ends before it. */
 void consume_fail_stale(struct file_read *rd);

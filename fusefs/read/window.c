@@ -460,7 +460,7 @@ static int feed_peek(struct read_ctx *rc, struct handle *h, struct feed *f)
 
 	key_feed_skip(h);
 	/* The records that it has given last are no more. */
-	if (!feed_is_done(f) && f->next > part_view(part)->end && part_is_settled(part)) {
+	if (!feed_is_done(f) && f->next > part_view(part)->end && part_end_is(part, END_SETTLED)) {
 		h->is_beyond = true;
 		h->met_end = f->next = part_view(part)->end;
 		f->stale = true;

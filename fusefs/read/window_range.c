@@ -58,7 +58,7 @@ static void extend_feed(struct handle *h, struct feed *f)
 
 	f->stop = MAX(f->stop, end);
 	/* The log has lost records that this file has returned. */
-	if (f->next > end && part_is_settled(f->part)) {
+	if (f->next > end && part_end_is(f->part, END_SETTLED)) {
 		h->is_beyond = f->stale = true;
 		h->met_end = f->next = f->stop = end;
 	}

@@ -21,7 +21,7 @@ static int check_partition(struct read_ctx *rc, struct be_partition *p, const st
 {
 	const struct batch *last;
 	struct be_why why;
-	int err = key || p->far || !part_has_ends(p) ? part_open(rc, p, &why) : 0;
+	int err = key ? part_open(rc, p, &why) : part_require_end(rc, p, END_FRESH, &why);
 
 	if (err)
 		return err;
@@ -30,7 +30,7 @@ static int check_partition(struct read_ctx *rc, struct be_partition *p, const st
 		err = part_key_last(rc, p, key->key, &last);
 	if (err != -ENODATA)
 		return err ?: -ENOTEMPTY;
-	return part_check_end(rc, p);
+	return part_require_end(rc, p, END_COMPLETE, NULL);
 }
 
 /* Returns the same as check_partition(). */

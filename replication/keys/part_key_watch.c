@@ -103,7 +103,7 @@ static void check_basis(struct key_watches *s)
 	const struct scan_basis now = basis_of(p), was = s->basis;
 
 	/* A reader whose records were lost learns of that once the end is authoritative. */
-	if (!s->was_settled && part_is_settled(p)) {
+	if (!s->was_settled && part_end_is(p, END_SETTLED)) {
 		s->was_settled = true;
 		LIST_FOREACH(pos, &s->watches)
 			make_due(LIST_ENTRY(pos, struct part_key_watch, link));
@@ -115,7 +115,7 @@ static void check_basis(struct key_watches *s)
 		return;
 	p->was_truncated = false;
 	s->basis = now;
-	s->was_settled = part_is_settled(p);
+	s->was_settled = part_end_is(p, END_SETTLED);
 	restart(s, v->start);
 }
 
@@ -272,7 +272,7 @@ static struct key_watches *set_new(struct be_partition *p)
 	s->turn.done = on_turn;
 	s->scanned = part_view(p)->end;
 	s->basis = basis_of(p);
-	s->was_settled = part_is_settled(p);
+	s->was_settled = part_end_is(p, END_SETTLED);
 	list_init(&s->watches);
 	list_init(&s->due);
 	list_put(&p->topic->all->key_watches, &s->link);

@@ -261,7 +261,8 @@ static int confirm_end(struct read_ctx *rc, struct be_partition *p, struct be_wh
 
 	if (r)
 		return r;
-	return part_may_lack(p) || part_known_end(p) > part_view(p)->end ? -ENODATA : 0;
+	return !part_end_is(p, END_COMPLETE) || part_known_end(p) > part_view(p)->end ? -ENODATA
+										      : 0;
 }
 
 static enum part_result pass_damage(struct part_cursor *c, int64_t end, struct part_reading *ret)

@@ -43,4 +43,7 @@ void part_lease_on_set(struct part_replica *pr, struct replica_set *s);
 /* Lets commits continue without the former members whose leases have ended. */
 void parts_lease_step(struct parts *all);
 
+/* Whether this broker's role and ISR are current. */
+bool parts_hold_lease(struct parts *all);
+
 #endif

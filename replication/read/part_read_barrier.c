@@ -143,18 +143,6 @@ int part_check_end(struct read_ctx *rc, struct be_partition *p)
 	return has_timed_out(all, pr->awaited_since) ? -EHOSTUNREACH : hold(rc, all);
 }
 
-int part_require_end(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
-{
-	const int r = part_check_end(rc, p);
-
-	if (r)
-		snprintf(why->text, sizeof(why->text),
-			 "no leader confirms the end of partition %u of %.100s: start the missing "
-			 "brokers, or lower min.insync.replicas",
-			 p->number, p->topic->name);
-	return r;
-}
-
 void parts_recheck_ends(struct parts *all)
 {
 	if (all->awaits_ends)
@@ -235,6 +223,15 @@ bool parts_are_sure(struct parts *all, const struct be_topic *t, bool is_status)
 		if (is_flush_covered(LIST_ENTRY(pos, struct part_flush, unsynced), t, is_status))
 			return false;
 	return true;
+}
+
+bool part_needs_barrier(const struct be_partition *p)
+{
+	struct parts *all = p->topic->all;
+
+	if ((!p->replica || part_is_led(p)) && !part_has_promises(p) && parts_hold_lease(all))
+		return false;
+	return !parts_are_sure(all, p->topic, true);
 }
 
 int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,

@@ -177,7 +177,7 @@ bool parts_have_quorum(const struct parts *all)
 	return !all->has_no_quorum;
 }
 
-bool part_may_lack(const struct be_partition *p)
+static bool may_be_incomplete(const struct be_partition *p)
 {
 	const struct part_replica *pr = p->replica;
 	struct replica_set scratch;
@@ -194,13 +194,50 @@ bool part_may_lack(const struct be_partition *p)
 	return true;
 }
 
-bool part_is_settled(const struct be_partition *p)
+static bool is_settled(const struct be_partition *p)
 {
 	const struct part_replica *pr = p->replica;
 
 	if (p->far)
 		return part_far_has_ends(p) && !part_far_is_unconfirmed(p);
-	return !pr || ((replica_leads(&pr->r) || pr->is_settled) && !part_may_lack(p));
+	return !pr || ((replica_leads(&pr->r) || pr->is_settled) && !may_be_incomplete(p));
+}
+
+bool part_end_is(struct be_partition *p, enum end_certainty certainty)
+{
+	switch (certainty) {
+	case END_KNOWN:
+		return part_has_ends(p);
+	case END_FRESH:
+		return part_state(p) < PART_STALE;
+	case END_CAUGHT_UP:
+		return part_is_current(p);
+	case END_COMPLETE:
+		return !may_be_incomplete(p);
+	case END_SETTLED:
+		break;
+	}
+	return is_settled(p);
+}
+
+int part_require_end(struct read_ctx *rc, struct be_partition *p, enum end_certainty certainty,
+		     struct be_why *why)
+{
+	struct be_why unused;
+	int r;
+
+	PRE(certainty == END_KNOWN || certainty == END_FRESH || certainty == END_COMPLETE);
+	if (certainty != END_COMPLETE)
+		return part_has_ends(p) && (certainty == END_KNOWN || !p->far)
+			       ? 0
+			       : part_open(rc, p, why ?: &unused);
+	r = part_check_end(rc, p);
+	if (!r || !why)
+		return r;
+	return why_fail(why, r,
+			"no leader confirms the end of partition %u of %.100s: start the missing "
+			"brokers, or lower min.insync.replicas",
+			p->number, p->topic->name);
 }
 
 bool part_is_offline(const struct be_partition *p)

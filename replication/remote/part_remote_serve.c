@@ -225,8 +225,9 @@ static bool can_serve(struct be_partition *p, const struct look *l)
 		return false;
 	if (replica_leads(&p->replica->r))
 		return part_is_led(p);
-	return !part_may_lack(p) && part_state(p) < PART_STALE && part_is_sure(p->replica) &&
-	       part_follower_knows_end(p->replica) && part_view(p)->end >= l->end;
+	return part_end_is(p, END_COMPLETE) && part_state(p) < PART_STALE &&
+	       part_is_sure(p->replica) && part_follower_knows_end(p->replica) &&
+	       part_view(p)->end >= l->end;
 }
 
 static bool has_news(const struct parts *all, struct be_partition *p, const struct remote_read *k)

@@ -67,7 +67,7 @@ static bool notify_settled(struct part_replica *pr)
 	struct parts *all = all_of(pr);
 	bool was = pr->was_settled;
 
-	if (!part_is_settled(pr->part))
+	if (!part_end_is(pr->part, END_SETTLED))
 		pr->was_settled = false;
 	else if (!pr->was_settled)
 		pr->was_settled = !all->events.on_open(all->events.ctx, pr->part);

@@ -30,14 +30,14 @@ static bool has_requests(const struct part_replica *pr)
 
 static bool is_idle(const struct part_replica *pr)
 {
-	const struct be_partition *p = pr->part;
+	struct be_partition *p = pr->part;
 
 	if (has_requests(pr) || part_unfit(p) || pr->announced || pr->is_dropping)
 		return false;
 	if (!p->log)
 		return true;
 	if (p->topic->all->is_rejoining || pr->r.is_full || replica_wants_sync(&pr->r) ||
-	    pr->seen < pr->r.watermark || pr->was_settled != part_is_settled(p))
+	    pr->seen < pr->r.watermark || pr->was_settled != part_end_is(p, END_SETTLED))
 		return false;
 	return replica_leads(&pr->r) ? part_feed_is_idle(pr) : part_follow_is_idle(pr);
 }

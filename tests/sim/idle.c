@@ -148,11 +148,12 @@ static void an_unused_partition_becomes_dormant(struct program *p)
 	unsigned outsider = make_remote_topic(p), leader = script_leader(c, "few", 0);
 	struct be_partition *part = partition_on(c, outsider);
 
-	MUST(p, part->is_dormant && part_state(part) == PART_ONLINE && !part_has_ends(part));
+	MUST(p,
+	     part->is_dormant && part_state(part) == PART_ONLINE && !part_end_is(part, END_KNOWN));
 	MUST(p, !program_open(p, &c->fleet.v[outsider], "few", "0", O_RDONLY));
 	MUST(p, program_read(p, 0) == 4 && !part->is_dormant);
 	wait_dormant(p, outsider);
-	MUST(p, part_has_ends(part) && part_far_epoch(part) == part_leader_epoch(part));
+	MUST(p, part_end_is(part, END_KNOWN) && part_far_epoch(part) == part_leader_epoch(part));
 
 	simcluster_kill(c, leader, false);
 	UNTIL(p, part_leader(part) && part_leader(part) != leader + 1);
@@ -233,12 +234,12 @@ static void a_waiting_cursor_renews_its_view(struct program *p)
 	real_events = part->topic->all->events;
 	part->topic->all->events.look = lose_watches;
 	simcluster_kill(c, follower, false);
-	UNTIL(p, part_may_lack(part));
+	UNTIL(p, !part_end_is(part, END_COMPLETE));
 	part_cursor_init(&cursor, CURSOR_TO_COMMITTED, ignore_wake);
 	part_cursor_seek(&cursor, part, 0, INT64_MAX);
 	UNTIL(p, part_cursor_open(&cursor, &got) == READ_NOT_YET && cursor.behind_ms >= 0);
 	script_start(p, follower);
-	UNTIL(p, !part_may_lack(part) && simcluster_is_whole(c));
+	UNTIL(p, part_end_is(part, END_COMPLETE) && simcluster_is_whole(c));
 	MUST(p, !program_tell(p, NODE_TOPICS, "few/0", "two\n"));
 	UNTIL(p, part_cursor_open(&cursor, &got) == READ_END);
 	MUST(p, part_view(part)->end == 2);
@@ -281,7 +282,7 @@ static void a_wiped_follower_serves_no_view(struct program *p)
 			script_cut(c, i, follower, true);
 			script_cut(c, follower, i, true);
 		}
-	WHILE_MS(p, 8000, part_view(part)->end == 1 || !part_has_ends(part));
+	WHILE_MS(p, 8000, part_view(part)->end == 1 || !part_end_is(part, END_KNOWN));
 	script_isolate(c, follower, false);
 	UNTIL(p, part_view(part)->end == 1);
 	part->topic->all->events = real_events;

@@ -35,7 +35,7 @@ int coord_home(struct coordinator *c, struct coord_group *g, struct be_partition
 
 bool coord_knows_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_end)
 {
-	bool is_known = part_has_ends(p);
+	bool is_known = part_end_is(p, END_KNOWN);
 
 	*ret_start = part_view(p)->start;
 	*ret_end = part_view(p)->end;
@@ -45,7 +45,7 @@ bool coord_knows_ends(struct be_partition *p, int64_t *ret_start, int64_t *ret_e
 int coord_ends(struct read_ctx *rc, struct be_partition *p, int64_t *ret_start, int64_t *ret_end,
 	       struct be_why *why)
 {
-	int r = part_has_ends(p) && !p->far ? 0 : part_open(rc, p, why);
+	int r = part_require_end(rc, p, END_FRESH, why);
 
 	if (!r && !coord_knows_ends(p, ret_start, ret_end))
 		ASSERT(!"an open log has ends");

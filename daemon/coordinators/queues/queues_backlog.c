@@ -20,7 +20,7 @@ int be_queue_check_peek(struct host *host, struct be_group *g, const struct iden
 static int prepare(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
 		   struct be_partition *p, struct be_why *why)
 {
-	int r = part_is_offline(p) ? 0 : part_open(rc, p, why);
+	int r = part_state(p) == PART_OFFLINE ? 0 : part_open(rc, p, why);
 
 	if (r)
 		return r;
@@ -28,7 +28,7 @@ static int prepare(struct read_ctx *rc, struct coordinator *c, struct coord_grou
 		return why_fail(why, -EHOSTUNREACH,
 				"cannot read the backlog, because partition %u has the state %s",
 				p->number, part_state_name(part_state(p)));
-	if (!part_is_current(p))
+	if (!part_end_is(p, END_CAUGHT_UP))
 		return -EBUSY;
 	return coord_check_commit(rc, c, g, p) == -EAGAIN ? -EAGAIN : coord_wait_held(rc, c, g);
 }

@@ -138,7 +138,7 @@ static int find_loss(struct read_ctx *rc, struct coord_part *part, int64_t *ret)
 	int64_t end = part_view(p)->end, replaced = INT64_MAX;
 	int r = 0;
 
-	if (!part_is_settled(p))
+	if (!part_end_is(p, END_SETTLED))
 		return check_unsettled(rc, part);
 	/* Uploaded records are final. If none is from a later epoch, the store need not be read. */
 	if (uploaded && q->top <= uploaded->end && q->epoch >= uploaded->last_epoch) {
@@ -326,7 +326,7 @@ static bool must_open(struct coord_part *part)
 {
 	struct be_partition *p = part->p;
 
-	return p->far || !part_has_ends(p) ||
+	return p->far || !part_end_is(p, END_KNOWN) ||
 	       (part->has_start && queue_scan_next(&part->q) < part_view(p)->end);
 }
 

@@ -39,7 +39,7 @@ static bool get_row(struct coord_part *part, struct row *ret)
 	const struct coord_queue *q = part->feed->queue;
 	int64_t start, end, lag;
 
-	if (part_state(part->p) >= PART_STALE || !coord_knows_ends(part->p, &start, &end))
+	if (!part_end_is(part->p, END_FRESH) || !coord_knows_ends(part->p, &start, &end))
 		return false;
 	if (!q->is_restoring)
 		qpart_check_start(part);

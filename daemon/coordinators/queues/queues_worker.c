@@ -208,7 +208,7 @@ static int refresh_ends(struct read_ctx *rc, const struct receive_request *req, 
 
 	for (uint32_t i = 0; i < t->part_cnt; i++)
 		if (t->parts[i]->far && receive_request_wants(req, i) &&
-		    part_state(t->parts[i]) < PART_STALE &&
+		    part_end_is(t->parts[i], END_FRESH) &&
 		    part_open(rc, t->parts[i], &why) == -EAGAIN)
 			r = -EAGAIN;
 	return r;

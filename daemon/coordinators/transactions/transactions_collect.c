@@ -74,7 +74,7 @@ static void trim(struct transactions *all)
 	k->trim_to = MIN(first_used(k) - data_base(all->shard), part_view(data)->end);
 	if (k->trim_to <= part_view(data)->start) {
 		/* The cached end offset of a remote log can be older than the last upload. */
-		if (part_may_lack(data) || !list_is_empty(&k->uploads))
+		if (!part_end_is(data, END_COMPLETE) || !list_is_empty(&k->uploads))
 			txn_request_trim(all);
 		else if (!part_open_fresh(&(struct read_ctx){ .since = k->trim_since }, data, &why))
 			k->may_trim = false;

@@ -65,8 +65,7 @@ static int prepare_part(struct read_ctx *rc, struct transactions *all, const cha
 	if (p->topic->is_mirror)
 		return why_fail(why, -EROFS, MIRROR_TEXT);
 	/* The commit needs an end offset, but a stale one will do. */
-	return (part_has_ends(p->part) ? 0 : part_open(rc, p->part, why))
-		       ?: part_check(p->part, why);
+	return part_require_end(rc, p->part, END_KNOWN, why) ?: part_check(p->part, why);
 }
 
 /* The data is written twice, and cannot be rejected after the decision. A commit of offsets

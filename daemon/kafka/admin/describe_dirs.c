@@ -52,7 +52,7 @@ static bool find_remote_usage(struct listing *l, struct be_partition *p, struct 
 		request_miss(l->request);
 		return false;
 	}
-	if (!part_has_ends(p) || part_size(p, &size))
+	if (!part_end_is(p, END_KNOWN) || part_size(p, &size))
 		return false;
 	*ret = (struct part_usage){ .bytes = size.bytes };
 	return true;

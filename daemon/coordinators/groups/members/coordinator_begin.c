@@ -43,7 +43,7 @@ static struct group_offset at_end(struct coordinator *c, struct coord_group *g,
 {
 	int64_t start, end;
 
-	if (coord_knows_ends(p, &start, &end) && part_state(p) < PART_STALE)
+	if (coord_knows_ends(p, &start, &end) && part_end_is(p, END_FRESH))
 		return reset_to(c, g, p, end);
 	c->may_begin = true;
 	return coord_commit(READ_NOW, c, g, p, -1);
@@ -186,7 +186,7 @@ int be_member_position(struct read_ctx *rc, struct host *host, struct be_member 
 		r = begin_at_end(c, m->g, p);
 	o = group_offset_find(m->g->core, p->topic->id, p->number);
 	if (!r && o && o->offset < 0 && group_settings(m->g->core)->reset == GROUP_LATEST)
-		r = part_require_end(rc, p, why);
+		r = part_require_end(rc, p, END_COMPLETE, why);
 	if (r)
 		return r;
 	*ret_offset = coord_next_offset(m->g, p, true, start, end);
@@ -300,7 +300,8 @@ int coordinator_on_opened(struct coordinator *c, struct be_partition *p)
 {
 	if (c)
 		c->hooks->on_opened(p);
-	if (!c || !(c->may_be_ahead || c->may_begin || p->may_have_lost) || !part_is_settled(p))
+	if (!c || !(c->may_be_ahead || c->may_begin || p->may_have_lost) ||
+	    !part_end_is(p, END_SETTLED))
 		return 0;
 	for (uint32_t i = 0; i < c->group_cnt; i++) {
 		struct coord_group *g = c->groups[i];

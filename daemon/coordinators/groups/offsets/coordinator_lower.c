@@ -102,7 +102,7 @@ static int64_t surviving_end(struct coordinator *c, struct be_partition *p, int6
 	if (p->replica ? part_find_lost(READ_NOW, p, offset, epoch, &lost)
 		       : part_epoch_end(READ_NOW, p, epoch, &found, &lost))
 		lost = offset;
-	if (part_is_settled(p) && epoch < part_epoch(p))
+	if (part_end_is(p, END_SETTLED) && epoch < part_epoch(p))
 		lost = MIN(lost, part_written(p));
 	return MIN(MAX(lost, part_view(p)->start), offset);
 }
@@ -132,7 +132,7 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 	if (found->is_past_end && !found->run_cnt)
 		return 0;
 	/* The end will still rise. */
-	if (!part_is_settled(p)) {
+	if (!part_end_is(p, END_SETTLED)) {
 		c->may_be_ahead = true;
 		return 0;
 	}
@@ -215,7 +215,7 @@ void coord_set_epoch(struct coordinator *c, const struct coord_group *g, struct 
 	o->is_past_end = false;
 	if (o->leader_epoch < 0 || epoch < o->leader_epoch)
 		o->leader_epoch = epoch;
-	c->may_be_ahead |= !p->is_open || !part_is_settled(p);
+	c->may_be_ahead |= !p->is_open || !part_end_is(p, END_SETTLED);
 	end = surviving_end(c, p, o->offset, epoch);
 	if (end == o->offset)
 		return;
@@ -273,7 +273,7 @@ int coord_check_read(struct read_ctx *rc, struct coordinator *c, struct coord_gr
 	else
 		end = surviving_end(c, p, read->end, read->epoch);
 	/* The records have survived into this epoch, so they need no check until the next one. */
-	if (!r && end >= read->end && part_is_settled(p) && end <= part_view(p)->end)
+	if (!r && end >= read->end && part_end_is(p, END_SETTLED) && end <= part_view(p)->end)
 		read->epoch = MAX(read->epoch, p->far ? part_far_epoch(p) : part_epoch(p));
 	if (r || end >= read->end)
 		return r == -EAGAIN ? r : 0;

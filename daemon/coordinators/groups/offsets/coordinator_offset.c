@@ -112,14 +112,14 @@ static int find_permitted(struct coordinator *c, struct pending *p, const char *
 }
 
 /* -EALREADY: that may change, since others may have more. */
-static int check_end(const struct be_partition *p, int64_t offset, int64_t end, struct be_why *why)
+static int check_end(struct be_partition *p, int64_t offset, int64_t end, struct be_why *why)
 {
 	if (offset <= end)
 		return 0;
 	snprintf(why->text, sizeof(why->text),
 		 "offset %lld is beyond the end of %s %u, which is %lld", (long long)offset,
 		 p->topic->name, p->number, (long long)end);
-	return part_may_lack(p) ? -EALREADY : -EINVAL;
+	return part_end_is(p, END_COMPLETE) ? -EINVAL : -EALREADY;
 }
 
 /* Who the caller is to the group, where the line has no words. */
@@ -354,7 +354,7 @@ static int put_seek(struct coordinator *c, struct coord_group *g, struct be_topi
 	if (!r)
 		r = look_up(p->read, part, pos, start, end, &off, why);
 	if (!r && (position_needs_end(pos) || (pos->kind == POSITION_TIME_MS && off >= end)))
-		r = part_require_end(p->read, part, why);
+		r = part_require_end(p->read, part, END_COMPLETE, why);
 	p->waits |= r == -EAGAIN;
 	if (r == -EAGAIN)
 		return 0;
@@ -519,7 +519,7 @@ static int check_reject(struct read_ctx *rc, struct coordinator *c, struct coord
 			 l->topic, l->partition, (long long)l->offset);
 		if (l->offset < end)
 			return -ENOENT;
-		return part_may_lack(*ret) ? -EALREADY : -EINVAL;
+		return part_end_is(*ret, END_COMPLETE) ? -EINVAL : -EALREADY;
 	}
 	o = group_offset_find(g->core, (*ret)->topic->id, l->partition);
 	if (group_offset_reaches(o, l->offset + 1))

@@ -80,7 +80,7 @@ static void put_lag(struct coordinator *c, struct coord_group *g, struct buf *ou
 			struct lag_row row = { .age_ms = -1 };
 			int64_t start, end, lag;
 
-			if (!coord_knows_ends(p, &start, &end) || part_state(p) >= PART_STALE)
+			if (!coord_knows_ends(p, &start, &end) || !part_end_is(p, END_FRESH))
 				continue;
 			coord_lag(READ_NOW, g, p, is_begun, start, end, &lag);
 			if (g->queue)

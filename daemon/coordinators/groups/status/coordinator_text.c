@@ -187,7 +187,7 @@ static int add_lag_row(struct read_ctx *rc, struct coordinator *c, struct coord_
 	struct group_member_view v;
 	int64_t start, lag = LAG_MISSING;
 	struct be_why why;
-	bool is_known = part_state(p) < PART_STALE;
+	bool is_known = part_end_is(p, END_FRESH);
 	int r = is_known ? coord_ends(rc, p, &start, &row.end, &why) : 0;
 
 	if (!r && is_known)
@@ -297,7 +297,7 @@ int coord_know_ends(struct read_ctx *rc, struct coordinator *c, struct coord_gro
 			struct be_why why;
 
 			/* What fails is left out, or told by whoever uses it. */
-			if (part_state(p) < PART_STALE &&
+			if (part_end_is(p, END_FRESH) &&
 			    (coord_ends(rc, p, &start, &end, &why) == -EAGAIN ||
 			     (is_of_older_epoch(g, p) &&
 			      coord_check_commit(rc, c, g, p) == -EAGAIN)))
@@ -437,7 +437,7 @@ static int check_tenure(struct read_ctx *rc, const struct tenure *t, struct be_w
 {
 	const int r = parts_have_quorum(t->host->parts) || !t->topic
 			      ? 0
-			      : part_check_end(rc, t->topic->parts[t->first]);
+			      : part_require_end(rc, t->topic->parts[t->first], END_COMPLETE, NULL);
 
 	return r && why ? why_fail(why, r, "there is no quorum, so the offset may be outdated") : r;
 }
@@ -458,7 +458,7 @@ int be_group_offset_text(struct read_ctx *rc, struct host *host, struct be_group
 	if (r)
 		return r;
 	/* It may be lowered by that. One whose log cannot be opened is told as it was committed. */
-	if (!part_is_offline(t->parts[partition]) &&
+	if (part_state(t->parts[partition]) != PART_OFFLINE &&
 	    (coord_ends(rc, t->parts[partition], &start, &end, &ends_why) == -EAGAIN ||
 	     coord_check_commit(rc, host->groups, coord_group_of(bg), t->parts[partition]) ==
 		     -EAGAIN))

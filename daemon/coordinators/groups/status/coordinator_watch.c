@@ -250,7 +250,7 @@ static void sample_part(struct coord_group *g, struct be_partition *p, bool is_b
 	if (!m)
 		return;
 	/* No member is to blame for an offline partition. */
-	if (watch_skips(p) || !coord_knows_ends(p, &start, &end) || part_state(p) >= PART_STALE) {
+	if (watch_skips(p) || !coord_knows_ends(p, &start, &end) || !part_end_is(p, END_FRESH)) {
 		m->lag = 0;
 		return;
 	}
