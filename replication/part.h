@@ -27,6 +27,7 @@
 #include "lib/base/table.h"
 #include "lib/record/batch.h"
 #include "replication/read/part_end.h"
+#include "replication/verdict.h"
 
 #include <stdio.h>
 #include <sys/uio.h>
@@ -466,8 +467,8 @@ uint64_t parts_far_leaders(const struct parts *all);
 int32_t part_far_epoch(const struct be_partition *p);
 /* Finds how far a remote log still has the records that it had before `offset` in the given epoch.
  * Returns -EAGAIN, or -ENODATA if the view does not reach that far yet. */
-MUST_CHECK int part_far_kept(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-			     int32_t epoch, int64_t *ret);
+MUST_CHECK enum read_verdict part_far_kept(struct read_ctx *rc, struct be_partition *p,
+					   int64_t offset, int32_t epoch, int64_t *ret);
 /* Whether all brokers that could serve the partition are down, so that reads would wait. When one
  * returns, readers are woken as if the end had risen. */
 bool part_is_away(const struct be_partition *p);
@@ -591,10 +592,9 @@ enum origin_kind {
 	/* Only for an unreplicated partition: stored like ORIGIN_COMMIT, but without a check. */
 	ORIGIN_LABELED,
 	/* The next three are stored once, however often they are retried. This one follows Kafka's
-	 * rules, and fails with -EILSEQ for a gap, -ESRCH for an unknown producer and -EIDRM for an
-	 * old epoch. The sender is a sequence_client_id(). */
+	 * rules. The sender is a sequence_client_id(). */
 	ORIGIN_IDEMPOTENT,
-	/* The same producer after -ESRCH, which may start at any number. */
+	/* The same producer after APPEND_UNKNOWN_PRODUCER, which may start at any number. */
 	ORIGIN_RESUMED,
 	/* These senders may skip numbers. If only the first records are stored already, the append
 	 * fails with -EHOSTUNREACH. */
@@ -615,30 +615,34 @@ struct part_origin {
 };
 
 /* The offset that an append's first record must get. Otherwise the append or its wait fails with
- * -EEXIST, or with -ERANGE if the log is shorter. The caller must call part_wait() next, with at
- * least PART_COMMITTED. */
+ * APPEND_CONFLICT, or with APPEND_PAST_END if the log is shorter. The caller must call part_wait()
+ * next, with at least PART_COMMITTED. */
 struct part_condition {
 	int64_t offset;
 	uint32_t writer; /* a small number that no pending append of this mount uses */
 	/* All records have one key, and `offset` follows that key's newest record instead. 0
-	 * expects no record or a tombstone. Every mismatch is -EEXIST. See part_key_prepare(). */
+	 * expects no record or a tombstone. Every mismatch is APPEND_CONFLICT. See
+	 * part_key_prepare(). */
 	bool is_by_key;
 };
 
 /* Appends to an open partition. `from` is NULL for ORIGIN_NEW, and `condition` is NULL if there is
  * none. A condition requires `recs`, and ORIGIN_NEW or ORIGIN_RESENT. On any error, this call has
  * stored nothing. */
-MUST_CHECK int part_append(struct be_partition *p, const struct part_payload *what,
-			   const struct part_origin *from, const struct part_condition *condition,
-			   struct part_appended *ret, struct be_why *why);
+MUST_CHECK enum append_verdict part_append(struct be_partition *p, const struct part_payload *what,
+					   const struct part_origin *from,
+					   const struct part_condition *condition,
+					   struct part_appended *ret, struct be_why *why);
 /* The ORIGIN_RESENT that would repeat the next ORIGIN_NEW append with this condition, which may be
  * NULL. Its sender is 0 if the partition is not replicated. */
 struct part_origin part_next_origin(const struct be_partition *p,
 				    const struct part_condition *condition);
 
 /* Shorthand for records that only the broker writes. */
-MUST_CHECK static inline int part_append_own(struct be_partition *p, const struct record *recs,
-					     uint32_t cnt, struct part_appended *ret)
+MUST_CHECK static inline enum append_verdict part_append_own(struct be_partition *p,
+							     const struct record *recs,
+							     uint32_t cnt,
+							     struct part_appended *ret)
 {
 	struct be_why why;
 
@@ -711,28 +715,28 @@ void parts_keep_receipts(struct parts *all, void *memory, size_t len,
 			 struct be_topic *(*by_serial)(void *ctx, uint64_t serial), void *ctx);
 
 /* Convert between offsets and positions. view.end maps to end_pos, and a compacted offset maps to
- * the position of the next record. These calls and the ones below fail with -ENODATA past the end,
- * -ESTALE before the start, -EIO, -EHOSTUNREACH, -EAGAIN or -ENOMEM. */
-MUST_CHECK int part_pos_of(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-			   uint64_t *ret_pos);
-MUST_CHECK int part_offset_at(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
-			      int64_t *ret_offset);
+ * the position of the next record. */
+MUST_CHECK enum read_verdict part_pos_of(struct read_ctx *rc, struct be_partition *p,
+					 int64_t offset, uint64_t *ret_pos);
+MUST_CHECK enum read_verdict part_offset_at(struct read_ctx *rc, struct be_partition *p,
+					    uint64_t pos, int64_t *ret_offset);
 /* Finds the first record that is not older than ts_ms, or view.end if there is none. */
-MUST_CHECK int part_offset_of_time(struct read_ctx *rc, struct be_partition *p, int64_t ts_ms,
-				   int64_t *ret_offset);
+MUST_CHECK enum read_verdict part_offset_of_time(struct read_ctx *rc, struct be_partition *p,
+						 int64_t ts_ms, int64_t *ret_offset);
 /* Finds the first record in [off, stop) whose timestamp is inside t or, if `inside` is false,
- * outside t. *ret_off is `stop` if there is none. Returns -EINPROGRESS if part_work() reached
+ * outside t. *ret_off is `stop` if there is none. Returns PART_UNFINISHED if part_work() reached
  * work_max without a match before *ret_off; call again from there. */
-MUST_CHECK int part_find_time(struct read_ctx *rc, struct be_partition *p,
-			      const struct time_span *t, bool inside, int64_t off, int64_t stop,
-			      uint64_t work_max, int64_t *ret_off);
+MUST_CHECK enum read_verdict part_find_time(struct read_ctx *rc, struct be_partition *p,
+					    const struct time_span *t, bool inside, int64_t off,
+					    int64_t stop, uint64_t work_max, int64_t *ret_off);
 /* Finds the first of the last n records before `offset`. *ret_cnt is how many of them exist. */
-MUST_CHECK int part_back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t n,
-			 int64_t *ret_offset, int64_t *ret_cnt);
+MUST_CHECK enum read_verdict part_back(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				       int64_t n, int64_t *ret_offset, int64_t *ret_cnt);
 /* The same, but the offsets of skips (part_import.h) count as records. That is faster, and shows
  * whether the partition file has a hole. */
-MUST_CHECK int part_back_offsets(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-				 int64_t n, int64_t *ret_offset, int64_t *ret_cnt);
+MUST_CHECK enum read_verdict part_back_offsets(struct read_ctx *rc, struct be_partition *p,
+					       int64_t offset, int64_t n, int64_t *ret_offset,
+					       int64_t *ret_cnt);
 /* Whether no record is left from this offset on. The log must be open and local. */
 bool part_is_drained(struct be_partition *p, int64_t offset);
 /* Whether only skips are left from this offset on. It is false if the answer would need to wait. */
@@ -752,24 +756,24 @@ struct part_bytes {
 	size_t len;
 };
 
-/* Locates at most max_len bytes of the partition file at pos. Fails with -ENXIO in a hole and
- * -ESTALE before the start; both set *ret_next to the next position that has data. Fails with
- * -ENODATA at the end. */
-MUST_CHECK int part_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t max_len,
-			  struct part_bytes *ret, uint64_t *ret_next);
-/* The same for a held segment that compaction has replaced. -ENXIO if pos is outside it. */
-MUST_CHECK int part_held_bytes(struct read_ctx *rc, struct segment *seg, uint64_t pos,
-			       size_t max_len, struct part_bytes *ret);
-/* Copies the bytes to buf. Can fail with -EAGAIN or -EIO. */
-MUST_CHECK int part_copy(struct read_ctx *rc, const struct part_bytes *b, void *buf);
+/* Locates at most max_len bytes of the partition file at pos. Fails with PART_HOLE in a hole and
+ * PART_DELETED before the start; both set *ret_next to the next position that has data. Fails with
+ * PART_AT_END at the end. */
+MUST_CHECK enum read_verdict part_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
+					size_t max_len, struct part_bytes *ret, uint64_t *ret_next);
+/* The same for a held segment that compaction has replaced. PART_HOLE if pos is outside it. */
+MUST_CHECK enum read_verdict part_held_bytes(struct read_ctx *rc, struct segment *seg, uint64_t pos,
+					     size_t max_len, struct part_bytes *ret);
+/* Copies the bytes to buf. Can fail with PART_MISSED or PART_CORRUPT. */
+MUST_CHECK enum read_verdict part_copy(struct read_ctx *rc, const struct part_bytes *b, void *buf);
 /* Whether the bytes can be spliced without blocking. If not, part_fetch() loads them. */
 bool part_is_warm(struct read_ctx *rc, struct parts *all, const struct part_bytes *b);
 /* Keep a segment readable for an open file, even if it is deleted or replaced. */
 void part_hold(struct segment *seg);   /* Accepts NULL. */
 void part_unhold(struct segment *seg); /* Accepts NULL. */
-/* SEEK_DATA: the first position >= pos that has data. -ENXIO at or past the end. */
-MUST_CHECK int part_seek_data(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
-			      uint64_t *ret_pos);
+/* SEEK_DATA: the first position >= pos that has data. PART_HOLE at or past the end. */
+MUST_CHECK enum read_verdict part_seek_data(struct read_ctx *rc, struct be_partition *p,
+					    uint64_t pos, uint64_t *ret_pos);
 
 /*
  * Finds a record boundary in the byte range [from, to) of the partition file, which starts with
@@ -779,20 +783,20 @@ MUST_CHECK int part_seek_data(struct read_ctx *rc, struct be_partition *p, uint6
  * A batch of plain lines is not searched. If the range ends inside one, ret->pos is the start of
  * that batch (or `from`), and the caller finds the last newline before `to`.
  */
-MUST_CHECK int part_cut(struct read_ctx *rc, struct be_partition *p, uint64_t from,
-			int64_t from_off, uint64_t to, struct batch_cut *ret);
+MUST_CHECK enum read_verdict part_cut(struct read_ctx *rc, struct be_partition *p, uint64_t from,
+				      int64_t from_off, uint64_t to, struct batch_cut *ret);
 
 /* Decodes the batch that contains `offset`, or the next one. The result is borrowed until the next
- * read of any partition. -ENODATA before the view's end proves that no record is left up to that
+ * read of any partition. PART_AT_END before the view's end proves that no record is left up to that
  * end. Code outside the mount reads through a cursor instead (part_cursor.h). */
-MUST_CHECK int part_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-			  const struct batch **ret);
+MUST_CHECK enum read_verdict part_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+					const struct batch **ret);
 /* Gets a batch that the view hides until its sync, or until this replica learns that it is
  * committed. The caller must know that the offset was acknowledged. It may block. */
 bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct batch **ret);
 /* The same, but may return batch.compressed instead of the records. */
-MUST_CHECK int part_batch_stored(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-				 const struct batch **ret);
+MUST_CHECK enum read_verdict part_batch_stored(struct read_ctx *rc, struct be_partition *p,
+					       int64_t offset, const struct batch **ret);
 /* No reader is likely to need b again soon. The next batch reuses its memory, which is still in the
  * CPU's cache. */
 void part_batch_done(struct be_partition *p, const struct batch *b);
@@ -801,11 +805,11 @@ struct part_record {
 	int32_t leader_epoch;
 };
 /* Describes the first record at or after `offset`. */
-MUST_CHECK int part_record(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-			   struct part_record *ret);
+MUST_CHECK enum read_verdict part_record(struct read_ctx *rc, struct be_partition *p,
+					 int64_t offset, struct part_record *ret);
 /* Describes the first batch or skip that ends after `offset`. */
-MUST_CHECK int part_epochs(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-			   struct batch_epochs *ret);
+MUST_CHECK enum read_verdict part_epochs(struct read_ctx *rc, struct be_partition *p,
+					 int64_t offset, struct batch_epochs *ret);
 /* The first offset that needs no download, as far as this broker knows. */
 int64_t part_local_start(struct be_partition *p);
 /* The records from this offset on can be read without the object store. */
@@ -815,21 +819,23 @@ uint64_t part_work(const struct be_partition *p);
 /* A counter that rises when compaction or an erasure changes the log. -1 if the partition is read
  * remotely. */
 int64_t part_rewrite_cnt(const struct be_partition *p);
-/* After part_batch() failed with -EIO: finds where the corruption starts, where the log resumes,
- * and the intact parts of the batch in between. See plog_pass_damage(). */
-MUST_CHECK int part_pass_damage(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-				int64_t *ret_from, int64_t *ret_next, const struct batch **ret);
+/* After part_batch() failed with PART_CORRUPT: finds where the corruption starts, where the log
+ * resumes, and the intact parts of the batch in between. See plog_pass_damage(). */
+MUST_CHECK enum read_verdict part_pass_damage(struct read_ctx *rc, struct be_partition *p,
+					      int64_t offset, int64_t *ret_from, int64_t *ret_next,
+					      const struct batch **ret);
 /* Detects truncation. The caller saw the record before `offset` in this leader epoch or an older
  * one. *ret_from is the offset from which a newer leader has replaced the log since then, or
- * INT64_MAX. Fails with -ENODATA unless the partition is replicated and read locally. */
-MUST_CHECK int part_find_lost(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-			      int32_t epoch, int64_t *ret_from);
-/* The leader epoch of the record before `offset`, or -1 if unknown. -ENODATA as above. */
-MUST_CHECK int part_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-				 int32_t *ret);
-/* Like plog_epoch_end(), in both tiers. Fails with -ENODATA if the partition is read remotely. */
-MUST_CHECK int part_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t epoch,
-			      int32_t *ret_epoch, int64_t *ret_end);
+ * INT64_MAX. Fails with PART_AT_END unless the partition is replicated and read locally. */
+MUST_CHECK enum read_verdict part_find_lost(struct read_ctx *rc, struct be_partition *p,
+					    int64_t offset, int32_t epoch, int64_t *ret_from);
+/* The leader epoch of the record before `offset`, or -1 if unknown. PART_AT_END as above. */
+MUST_CHECK enum read_verdict part_epoch_before(struct read_ctx *rc, struct be_partition *p,
+					       int64_t offset, int32_t *ret);
+/* Like plog_epoch_end(), in both tiers. Fails with PART_AT_END if the partition is read remotely.
+ */
+MUST_CHECK enum read_verdict part_epoch_end(struct read_ctx *rc, struct be_partition *p,
+					    int32_t epoch, int32_t *ret_epoch, int64_t *ret_end);
 /* The leader epoch of a single broker. The setter applies to logs that are opened later, and
  * part_adopt_epoch() to an open one. */
 int32_t parts_epoch(const struct parts *all);
@@ -848,7 +854,7 @@ struct part_size {
 MUST_CHECK int part_size(struct be_partition *p, struct part_size *ret);
 /* Writes the pending batch metadata. Call it before a sync, or before reporting timestamps. */
 MUST_CHECK int part_describe(struct be_partition *p);
-/* The error message for the last -EIO, or "". */
+/* The error message for the last PART_CORRUPT, or "". */
 const char *part_fault(const struct be_partition *p);
 /* The message for the error that a read has just returned, or "" if there is none. */
 const char *part_error(const struct be_partition *p, int err);

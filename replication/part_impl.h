@@ -86,11 +86,11 @@ struct part_stored {
 /*
  * Checks the sequence numbers of an append. On success the caller appends the records that are not
  * stored yet, and then calls part_once_put(). Fails with -EAGAIN while the sequence table is
- * loading, with -ERANGE if an earlier append of the sender must come first, and as
+ * loading, with APPEND_OVERTAKING if an earlier append of the sender must come first, and as
  * ORIGIN_IDEMPOTENT does. May block.
  */
-MUST_CHECK int part_once_look(struct be_partition *p, const struct append_head *h,
-			      struct part_stored *ret, struct be_why *why);
+MUST_CHECK enum append_verdict part_once_look(struct be_partition *p, const struct append_head *h,
+					      struct part_stored *ret, struct be_why *why);
 /* Clears *stored if its records only have the same sequence numbers as these. May block. */
 MUST_CHECK int part_once_verify(struct be_partition *p, const struct append_head *h,
 				const struct part_payload *what, struct part_stored *stored);

@@ -132,7 +132,7 @@ static int find_tombstone(struct read_ctx *rc, struct pending_erase *e, struct r
 	if (r)
 		return r;
 	r = part_key_last(rc, e->part, key, &last);
-	if (r == -ENODATA || (!r && last->recs->value_len != RECORD_NULL))
+	if (r == PART_AT_END || (!r && last->recs->value_len != RECORD_NULL))
 		return why_fail(why, -EBUSY,
 				"the key's newest record in this mirror is not a tombstone: erase "
 				"or delete the key in the source, and repeat this after the copy");

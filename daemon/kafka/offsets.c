@@ -57,7 +57,7 @@ static int open_partition(struct request *r, struct be_partition *p, enum part_s
 	return ERROR_NOT_LEADER;
 }
 
-/* Finds the first record at or after the offset. Fails with -ENODATA if there is none. */
+/* Finds the first record at or after the offset. Fails with PART_AT_END if there is none. */
 static int record_at(struct read_ctx *rc, struct be_partition *p, int64_t offset, struct found *ret)
 {
 	struct part_record rec;
@@ -71,7 +71,7 @@ static int record_at(struct read_ctx *rc, struct be_partition *p, int64_t offset
 
 /* ---- ListOffsets ---- */
 
-/* Leaves *ret unchanged and fails with -ENODATA if all records are older. */
+/* Leaves *ret unchanged and fails with PART_AT_END if all records are older. */
 static int find_time(struct read_ctx *rc, struct be_partition *p, int64_t ts_ms, struct found *ret)
 {
 	int64_t offset;
@@ -87,13 +87,13 @@ static int find_max_time(struct read_ctx *rc, struct be_partition *p, struct fou
 	int64_t lo = 0, hi = part_view(p)->max_ts_ms;
 	int r = hi < 0 ? 0 : find_time(rc, p, hi, ret);
 
-	if (r != -ENODATA)
+	if (r != PART_AT_END)
 		return r;
 	while (lo < hi) {
 		int64_t mid = lo + (hi - lo) / 2;
 
 		r = find_time(rc, p, mid, ret);
-		if (r && r != -ENODATA)
+		if (r && r != PART_AT_END)
 			return r;
 		if (r)
 			hi = mid;
@@ -134,8 +134,8 @@ static int check_remote_end(struct request *r, struct be_partition *p)
 
 	if (!p->far || part_end_is(p, END_COMPLETE))
 		return ERROR_NONE;
-	err = v->end > v->start ? part_epochs(&r->read, p, v->end - 1, &last) : -ENODATA;
-	if (err && err != -ENODATA)
+	err = v->end > v->start ? part_epochs(&r->read, p, v->end - 1, &last) : PART_AT_END;
+	if (err && err != PART_AT_END)
 		return error_of_read(r, err);
 	return err || last.leader_epoch < part_leader_epoch(p) ? ERROR_NOT_LEADER : ERROR_NONE;
 }
@@ -162,7 +162,7 @@ static int find_offset(struct request *r, struct be_partition *p, int64_t ts_ms,
 		err = ts_ms == MAX_TIMESTAMP ? find_max_time(&r->read, p, ret)
 					     : find_time(&r->read, p, ts_ms, ret);
 	}
-	return error_of_read(r, err == -ENODATA ? 0 : err);
+	return error_of_read(r, err == PART_AT_END ? 0 : err);
 }
 
 /* Version 0 has a list of offsets. Lag monitors ask for one, and get no more. */
@@ -233,9 +233,9 @@ static int skip_compacted(struct read_ctx *rc, struct be_partition *p, int64_t *
 	if (*offset < part_local_start(p) || *offset == part_view(p)->end)
 		return 0;
 	r = part_epochs(rc, p, *offset, &next);
-	if (!r || r == -ENODATA)
+	if (!r || r == PART_AT_END)
 		*offset = r ? part_view(p)->end : MAX(*offset, next.start);
-	return r == -ENODATA ? 0 : r;
+	return r == PART_AT_END ? 0 : r;
 }
 
 /* Finds the first offset with a later epoch, by binary search, since epochs never decrease along a
@@ -267,7 +267,7 @@ static int find_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t e
 		struct batch_epochs at;
 		int r = part_epochs(rc, p, mid, &at);
 
-		if (r && r != -ENODATA)
+		if (r && r != PART_AT_END)
 			return r;
 		if (!r && at.leader_epoch <= epoch) {
 			lo = at.end;

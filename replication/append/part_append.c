@@ -255,7 +255,7 @@ static int check_key(struct be_partition *p, const struct record *recs, uint32_t
 
 	if (!r)
 		r = key_log_compare(p, part_view(p), key, expected_off, &end, why);
-	return r == -EDOM ? -EEXIST : r;
+	return r == APPEND_TOO_EARLY ? APPEND_CONFLICT : r;
 }
 
 static int check_condition(struct be_partition *p, const struct part_payload *what,
@@ -266,7 +266,7 @@ static int check_condition(struct be_partition *p, const struct part_payload *wh
 	if (!r)
 		r = c->is_by_key ? check_key(p, what->recs, what->cnt, c->offset, why)
 				 : part_check_offset(p, c->offset, why);
-	return r == -EDOM ? -ERANGE : r;
+	return r == APPEND_TOO_EARLY ? APPEND_PAST_END : r;
 }
 
 void part_put_numbers(const struct be_partition *p, const struct part_origin *from,
@@ -349,9 +349,10 @@ static int check_payload(const struct be_topic *t, const struct part_payload *wh
 	return what->recs ? part_check_len(what->recs, what->cnt, BATCH_LEN_MAX, why) : 0;
 }
 
-int part_append(struct be_partition *p, const struct part_payload *what,
-		const struct part_origin *from, const struct part_condition *condition,
-		struct part_appended *ret, struct be_why *why)
+enum append_verdict part_append(struct be_partition *p, const struct part_payload *what,
+				const struct part_origin *from,
+				const struct part_condition *condition, struct part_appended *ret,
+				struct be_why *why)
 {
 	static const struct part_origin new_origin;
 	struct plog_producer label;

@@ -261,7 +261,7 @@ static int64_t retry_off(const struct part_replica *pr, const struct pending_app
 static int report_key_conflict(struct part_replica *pr, struct pending_append *s,
 			       struct be_why *why)
 {
-	if (s->conflict_err == -EDOM && !s->confirmation)
+	if (s->conflict_err == APPEND_TOO_EARLY && !s->confirmation)
 		s->confirmation = part_lead_confirm(all_of(pr));
 	if (s->confirmation && !part_lead_is_confirmed(all_of(pr), s->confirmation))
 		return -EAGAIN;
@@ -313,7 +313,7 @@ static int begin(struct part_replica *pr, struct pending_append *s, struct part_
 	*ret = s->done;
 	ret->is_provisional = true;
 	ret->ticket = s->head.id;
-	if (r == -EAGAIN || r == -ERANGE) {
+	if (r == -EAGAIN || r == APPEND_OVERTAKING) {
 		/* Earlier appends are still pending, or another broker is about to lead. */
 		s->tries = 0;
 		r = 0;
@@ -587,13 +587,13 @@ static bool may_be_stored(const struct pending_append *s)
  * retries continue until the outcome is known. */
 static bool is_final(const struct pending_append *s, int err)
 {
-	if (err == -EAGAIN || err == -ERANGE)
+	if (err == -EAGAIN || err == APPEND_OVERTAKING)
 		return false;
 	if (s->head.is_by_key && err == -EHOSTUNREACH)
 		return true;
 	/* An idempotent producer does its own retries. Retrying does not resolve a conflict. */
 	return !err || !may_be_stored(s) || s->head.origin == APPEND_IDEMPOTENT ||
-	       append_is_taken(&s->head, err) || err == -EDOM;
+	       append_is_taken(&s->head, err) || err == APPEND_TOO_EARLY;
 }
 
 /* Ends an append with the leader's response. After a rejection, an earlier attempt that got no
@@ -604,7 +604,11 @@ static void conclude(struct part_replica *pr, struct pending_append *s, int err,
 	struct be_why unknown;
 
 	if (!err || !may_be_stored(s) || append_is_taken(&s->head, err)) {
-		finish(pr, s, err != -EDOM ? err : s->head.is_by_key ? -EEXIST : -ERANGE, why);
+		finish(pr, s,
+		       err != APPEND_TOO_EARLY ? err
+		       : s->head.is_by_key     ? APPEND_CONFLICT
+					       : APPEND_PAST_END,
+		       why);
 		return;
 	}
 	snprintf(unknown.text, sizeof(unknown.text),
@@ -720,14 +724,14 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 
 	if (!pr || p->is_dormant)
 		return;
-	if (a->err == -ERANGE)
+	if (a->err == APPEND_OVERTAKING)
 		resend_all(pr);
 	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings) {
 		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
 
 		if (s->head.id != a->id || s->head.sender != a->sender)
 			continue;
-		if (a->err == -ERANGE) {
+		if (a->err == APPEND_OVERTAKING) {
 			retry(s, s->due_ms);
 			continue;
 		}

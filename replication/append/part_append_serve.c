@@ -212,7 +212,8 @@ static int check_key(struct part_replica *pr, const struct append_head *h, const
 	free(d.recs);
 	/* An earlier attempt may be the conflict, or may have been deleted since. Only a newest
 	 * record at the expected offset proves that there was none. */
-	if (stored->is_unknown && (r ? r == -EEXIST || r == -EDOM : !h->expected_off))
+	if (stored->is_unknown &&
+	    (r ? r == APPEND_CONFLICT || r == APPEND_TOO_EARLY : !h->expected_off))
 		return why_fail(why, -EHOSTUNREACH,
 				"the log no longer shows whether this write was already stored");
 	return r;
@@ -240,7 +241,7 @@ static int serve_claim(struct part_replica *pr, const struct append_head *h, str
 		r = pr->part->far ? -EAGAIN : compare_key(pr, key, 0, why);
 	/* A creator that loses stores nothing, so the leader saves itself the confirmation. */
 	if (r)
-		return r == -EDOM ? -EEXIST : r;
+		return r == APPEND_TOO_EARLY ? APPEND_CONFLICT : r;
 	pr->conflict_end = 0;
 	return claims_apply(pr->part, &q, why);
 }
@@ -333,7 +334,8 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 
 bool part_lead_must_confirm(int err)
 {
-	return err == -EILSEQ || err == -ESRCH || err == -EDOM;
+	return err == APPEND_SEQUENCE_GAP || err == APPEND_UNKNOWN_PRODUCER ||
+	       err == APPEND_TOO_EARLY;
 }
 
 uint64_t part_lead_confirm(struct parts *all)
@@ -418,7 +420,7 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 	if (append_is_key_conflict(h, a.err)) {
 		due->until = PART_COMMITTED;
 		due->end = pr->conflict_end;
-		due->confirmation = a.err == -EDOM ? part_lead_confirm(all_of(pr)) : 0;
+		due->confirmation = a.err == APPEND_TOO_EARLY ? part_lead_confirm(all_of(pr)) : 0;
 	} else if (append_is_taken(h, a.err)) {
 		due->until = PART_COMMITTED;
 		due->end = h->expected_off + 1;

@@ -65,7 +65,7 @@ int claims_apply(struct be_partition *p, const struct claim_request *q, struct b
 	expire(all, q->now_ms);
 	c = find(p->topic, key_hash);
 	if (c && c->id != q->id)
-		return -EEXIST;
+		return APPEND_CONFLICT;
 	if (q->op == CLAIM_DROP) {
 		if (c)
 			claim_free(all, c);
@@ -90,7 +90,7 @@ static int check_absent(struct be_partition *p, struct record_key key, struct be
 	int64_t end;
 	const int r = key_log_compare(p, part_view(p), key, 0, &end, why);
 
-	return r == -EDOM ? -EEXIST : r;
+	return r == APPEND_TOO_EARLY ? APPEND_CONFLICT : r;
 }
 
 int part_claim(struct be_partition *p, const struct claim_request *q, struct completion *token,

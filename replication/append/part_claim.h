@@ -18,7 +18,7 @@
 
 enum claim_op {
 	CLAIM_CHECK, /* fails if the leader would reject an append; needs no key and no ID */
-	CLAIM_TAKE,  /* also fails, with -EEXIST, if the key has a value or another claim */
+	CLAIM_TAKE,  /* also fails, with APPEND_CONFLICT, if the key has a value or another claim */
 	CLAIM_RENEW, /* also restores a claim that a new leader or process lacks */
 	CLAIM_DROP,
 };

@@ -281,7 +281,7 @@ static int check_idempotent(struct be_partition *p, const struct append_head *h,
 
 	/* This batch has overtaken an earlier one that its broker is still sending. */
 	if ((verdict == SEQUENCE_GAP || verdict == SEQUENCE_UNKNOWN) && h->sequence != h->oldest)
-		return -ERANGE;
+		return APPEND_OVERTAKING;
 	switch (verdict) {
 	case SEQUENCE_NEXT:
 		return s || has_room(p) ? 0 : reject(h, -ENOMEM, NO_ROOM_TEXT, why);
@@ -297,11 +297,14 @@ static int check_idempotent(struct be_partition *p, const struct append_head *h,
 	case SEQUENCE_GAP:
 		break;
 	case SEQUENCE_UNKNOWN:
-		return reject(h, -ESRCH, "the producer is unknown to this partition", why);
+		return reject(h, APPEND_UNKNOWN_PRODUCER,
+			      "the producer is unknown to this partition", why);
 	case SEQUENCE_FENCED:
-		return reject(h, -EIDRM, "the producer was fenced by a newer epoch", why);
+		return reject(h, APPEND_FENCED, "the producer was fenced by a newer epoch", why);
 	}
-	return r == -ENOENT ? reject(h, -EILSEQ, "the sequence number is out of order", why) : r;
+	return r == -ENOENT
+		       ? reject(h, APPEND_SEQUENCE_GAP, "the sequence number is out of order", why)
+		       : r;
 }
 
 /* The sender's entry proves that this append was stored, even if its records have been deleted. A
@@ -331,7 +334,7 @@ static int check_sender(struct be_partition *p, const struct append_head *h,
 		return 0;
 	/* The sender has given up on the missing numbers, or they were lost with an old leader. */
 	if (verdict == SEQUENCE_UNKNOWN || verdict == SEQUENCE_GAP || !h->cnt)
-		return h->sequence == h->oldest ? 0 : -ERANGE;
+		return h->sequence == h->oldest ? 0 : APPEND_OVERTAKING;
 	if (verdict == SEQUENCE_OVERLAP)
 		return why_fail(why, -EHOSTUNREACH,
 				"the log already contains only the first part of these records");
@@ -432,8 +435,8 @@ static int check_restored(struct be_partition *p, const struct append_head *h,
 	return r == -ENOENT ? 0 : r;
 }
 
-int part_once_look(struct be_partition *p, const struct append_head *h, struct part_stored *ret,
-		   struct be_why *why)
+enum append_verdict part_once_look(struct be_partition *p, const struct append_head *h,
+				   struct part_stored *ret, struct be_why *why)
 {
 	int r = load(p);
 

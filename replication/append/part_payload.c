@@ -13,7 +13,8 @@ uint8_t part_payload_codec(const struct part_payload *what)
 	return what->batch ? compressed_codec(what->batch->bytes.text) : what->codec;
 }
 
-int part_check_offset(const struct be_partition *p, int64_t expected_off, struct be_why *why)
+enum append_verdict part_check_offset(const struct be_partition *p, int64_t expected_off,
+				      struct be_why *why)
 {
 	int64_t end = p->log->next_offset;
 
@@ -21,10 +22,10 @@ int part_check_offset(const struct be_partition *p, int64_t expected_off, struct
 		return 0;
 	if (end > expected_off)
 		return why_fail(
-			why, -EEXIST,
+			why, APPEND_CONFLICT,
 			"offset %lld is already taken: read the newer records and try again",
 			(long long)expected_off);
-	return why_fail(why, -EDOM, "offset %lld is past the end of the log (%lld)",
+	return why_fail(why, APPEND_TOO_EARLY, "offset %lld is past the end of the log (%lld)",
 			(long long)expected_off, (long long)end);
 }
 

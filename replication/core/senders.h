@@ -63,9 +63,7 @@ struct append_head {
 struct append_answer {
 	int64_t sender;
 	uint32_t id;
-	/* 0, -EAGAIN if this is not the leader, or -ERANGE if earlier records are missing. Any
-	 * other error is a rejection, and nothing was stored. The conflicts of a conditional append
-	 * are -EEXIST, and -EDOM if its condition may still come true. */
+	/* An enum append_verdict, or -EAGAIN if this is not the leader. */
 	int32_t err;
 	/* Of the first record. If cnt was 0: the log end, and receipts_count_lost(). */
 	int64_t offset, timestamp_ms;

@@ -127,7 +127,7 @@ int part_visible_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos
 		return 0;
 	}
 	*ret_next = next;
-	return r && r != -ENODATA ? r : -ENXIO;
+	return r && r != PART_AT_END ? r : PART_HOLE;
 }
 
 int part_count_hidden(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t end,
@@ -139,7 +139,7 @@ int part_count_hidden(struct read_ctx *rc, struct be_partition *p, int64_t offse
 		const int r = part_batch_unfiltered(rc, p, offset, &b);
 
 		if (r)
-			return r == -ENODATA ? 0 : r;
+			return r == PART_AT_END ? 0 : r;
 		for (offset = MAX(offset, b->head.base_offset);
 		     offset < MIN(end, b->head.base_offset + b->head.cnt); offset++)
 			*ret_cnt += part_find_erasure(

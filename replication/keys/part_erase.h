@@ -59,13 +59,14 @@ static inline const struct erased_key *part_find_erasure(const struct be_partiti
 }
 
 /* Like part_batch(), but it includes the hidden records. */
-MUST_CHECK int part_batch_unfiltered(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-				     const struct batch **ret);
+MUST_CHECK enum read_verdict part_batch_unfiltered(struct read_ctx *rc, struct be_partition *p,
+						   int64_t offset, const struct batch **ret);
 
 /* For part_read.c, if part_hidden_end() is not 0. They fail like the calls of part.h. */
 MUST_CHECK int part_visible_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
 				  const struct batch **ret);
-/* Lowers *len to the visible bytes at pos. Fails with -ENXIO if there are none, and sets *ret_next.
+/* Lowers *len to the visible bytes at pos. Fails with PART_HOLE if there are none, and sets
+ * *ret_next.
  */
 MUST_CHECK int part_visible_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
 				  size_t *len, uint64_t *ret_next);

@@ -295,7 +295,7 @@ static int expire(struct part_expiry *e, struct candidates *c)
 			       key_log_compare(p, part_view(p), key, rec.offset + 1, &end, &why));
 		if (!r)
 			c->v[expired_cnt++] = rec;
-		if (r == -EEXIST)
+		if (r == APPEND_CONFLICT)
 			r = 0;
 	}
 	if (r)

@@ -66,9 +66,9 @@ int key_log_next(struct be_partition *p, const struct part_view *v, struct recor
 	int r;
 
 	if (offset < v->start)
-		return -ESTALE;
+		return PART_DELETED;
 	if (offset >= v->end)
-		return -ENODATA;
+		return PART_AT_END;
 	if (offset < p->log->start_offset)
 		return -EOPNOTSUPP;
 	r = part_check_erasures(p) ?: next_visible(p, key, offset, v->end, ret);
@@ -83,13 +83,13 @@ int key_log_last(struct be_partition *p, const struct part_view *v, struct recor
 
 	before = MIN(before, v->end);
 	if (before <= v->start)
-		return -ENODATA;
+		return PART_AT_END;
 	r = part_check_erasures(p) ?: plog_key_last(p->log, key, v->start, before, ret);
 	/* All earlier records of the key are hidden too. */
 	if (!r && part_find_erasure(p, *ret, 0))
-		return -ENODATA;
+		return PART_AT_END;
 	POST(r || ((*ret)->head.base_offset >= v->start && (*ret)->head.base_offset < before));
-	return r == -ENODATA && v->start < p->log->start_offset ? -EOPNOTSUPP : r;
+	return r == PART_AT_END && v->start < p->log->start_offset ? -EOPNOTSUPP : r;
 }
 
 int key_log_back(struct be_partition *p, const struct part_view *v, struct record_key key,
@@ -103,7 +103,7 @@ int key_log_back(struct be_partition *p, const struct part_view *v, struct recor
 		const int r = key_log_last(p, v, key, ret[0], &b);
 
 		if (r)
-			return r == -ENODATA ? 0 : r;
+			return r == PART_AT_END ? 0 : r;
 		ret[0] = b->head.base_offset;
 	}
 	return 0;
@@ -133,7 +133,7 @@ static int check_tombstones(struct be_partition *p, int64_t offset)
 {
 	int64_t end;
 
-	return tombstones_removed_end(p->log, offset, &end) ?: end > offset ? -ESTALE : 0;
+	return tombstones_removed_end(p->log, offset, &end) ?: end > offset ? PART_DELETED : 0;
 }
 
 int key_log_scan(struct be_partition *p, const struct part_view *v, struct record_key prefix,
@@ -143,9 +143,9 @@ int key_log_scan(struct be_partition *p, const struct part_view *v, struct recor
 
 	*ret_end = offset;
 	if (offset < v->start)
-		return -ESTALE;
+		return PART_DELETED;
 	if (offset >= v->end)
-		return -ENODATA;
+		return PART_AT_END;
 	if (offset < p->log->start_offset)
 		return -EOPNOTSUPP;
 	r = part_check_erasures(p) ?: check_tombstones(p, offset);
@@ -207,7 +207,7 @@ int key_record_find(const struct buf *response, int64_t offset, struct key_recor
 	cur_init(&c, response->data, response->len);
 	do {
 		if (!cur_left(&c))
-			return -ENODATA;
+			return PART_AT_END;
 		if (!get_record(&c, ret))
 			return -EBADMSG;
 	} while (ret->rec.offset < offset);
@@ -261,7 +261,7 @@ static int put_items(struct be_partition *p, const struct part_view *v, const st
 		struct key_item item;
 		const int r = key_log_list(p, v, &at, &item);
 
-		ret[0] = r == -ENODATA;
+		ret[0] = r == PART_AT_END;
 		/* Return the items found so far. The next request gets the error. */
 		if (r)
 			return ret[0] || ret[2] ? 0 : r;
@@ -283,7 +283,7 @@ static int put_records(struct be_partition *p, const struct part_view *v, const 
 
 	*ret_next = l->v[0];
 	if (*ret_next >= v->end)
-		return -ENODATA;
+		return PART_AT_END;
 	for (unsigned i = 0; i < RECORDS_MAX && plog_work(p->log) < work_max; i++) {
 		const struct batch *b;
 		int64_t end = v->end;
@@ -291,7 +291,7 @@ static int put_records(struct be_partition *p, const struct part_view *v, const 
 				      ? key_log_next(p, v, l->key, *ret_next, &b)
 				      : key_log_scan(p, v, l->key, *ret_next, &b, &end);
 
-		if (r == -ENODATA || r == -EINPROGRESS) {
+		if (r == PART_AT_END || r == -EINPROGRESS) {
 			*ret_next = end;
 			break;
 		}
@@ -348,11 +348,11 @@ static int put_hashes(struct be_partition *p, const struct part_view *v, const s
 	int r;
 
 	if (offset < MAX(v->start, p->log->start_offset))
-		return -ESTALE;
+		return PART_DELETED;
 	if (offset >= v->end)
-		return -ENODATA;
+		return PART_AT_END;
 	r = plog_walk(p->log, offset, put_hash, &w, ret_next);
-	*ret_next = !r || r == -ENODATA ? v->end : w.next;
+	*ret_next = !r || r == PART_AT_END ? v->end : w.next;
 	return *ret_next > offset ? 0 : r;
 }
 
@@ -401,21 +401,23 @@ static int explain_failure(const struct be_partition *p, int err, struct be_why 
 		 : err == -EIO && *p->log->fault ? p->log->fault
 						 : log_errno_name(err));
 	/* Building the index can fail with any error, which must not pass for a conflict. */
-	return err == -EEXIST || err == -EDOM || err == -ERANGE ? -EIO : err;
+	return err == APPEND_CONFLICT || err == APPEND_TOO_EARLY || err == APPEND_OVERTAKING ? -EIO
+											     : err;
 }
 
-int key_log_compare(struct be_partition *p, const struct part_view *v, struct record_key key,
-		    int64_t expected_off, int64_t *ret_end, struct be_why *why)
+enum append_verdict key_log_compare(struct be_partition *p, const struct part_view *v,
+				    struct record_key key, int64_t expected_off, int64_t *ret_end,
+				    struct be_why *why)
 {
 	const struct part_view whole = { .start = v->start, .end = p->log->next_offset };
 	const struct batch *b = NULL;
 	const int r = key_log_check(p) ?: key_log_last(p, &whole, key, INT64_MAX, &b);
 
-	if (r && r != -ENODATA)
+	if (r && r != PART_AT_END)
 		return explain_failure(p, r, why);
 	*ret_end = r ? 0 : b->head.base_offset + 1;
 	if (*ret_end == expected_off || (!r && !expected_off && b->recs->value_len == RECORD_NULL))
 		return 0;
 	key_log_explain_conflict(expected_off, *ret_end, why);
-	return expected_off && *ret_end > expected_off ? -EEXIST : -EDOM;
+	return expected_off && *ret_end > expected_off ? APPEND_CONFLICT : APPEND_TOO_EARLY;
 }

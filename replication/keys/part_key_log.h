@@ -40,7 +40,7 @@ MUST_CHECK int key_log_scan(struct be_partition *p, const struct part_view *v,
 MUST_CHECK int key_log_look(struct be_partition *p, const struct part_view *v, const struct look *l,
 			    int64_t ret[3], struct buf *out);
 /* Decodes the first record at or after `offset` in a response, and borrows its bytes. Fails with
- * -ENODATA or -EBADMSG. */
+ * PART_AT_END or -EBADMSG. */
 MUST_CHECK int key_record_find(const struct buf *response, int64_t offset, struct key_record *ret);
 /* Decodes an item of a response to LOOK_KEY_LIST, and borrows its bytes. Fails with -EBADMSG. */
 MUST_CHECK int key_item_decode(struct cursor *c, struct key_record *room, struct key_item *ret);
@@ -48,15 +48,15 @@ MUST_CHECK int key_item_decode(struct cursor *c, struct key_record *room, struct
 /*
  * Checks the condition of an append by key against the whole log from the view's start on.
  *
- * -EEXIST  The key has a record at or after the expected offset, which is not 0. Once that record
- *          is committed, the condition can never hold again.
- * -EDOM    Any other mismatch. A later record can still make the condition hold.
+ * APPEND_CONFLICT  The key has a record at or after the expected offset, which is not 0. Once that
+ * record is committed, the condition can never hold again. APPEND_TOO_EARLY    Any other mismatch.
+ * A later record can still make the condition hold.
  *
  * Both set *ret_end to the offset after the key's newest record, or to 0 if it has none.
  */
-MUST_CHECK int key_log_compare(struct be_partition *p, const struct part_view *v,
-			       struct record_key key, int64_t expected_off, int64_t *ret_end,
-			       struct be_why *why);
+MUST_CHECK enum append_verdict key_log_compare(struct be_partition *p, const struct part_view *v,
+					       struct record_key key, int64_t expected_off,
+					       int64_t *ret_end, struct be_why *why);
 void key_log_explain_conflict(int64_t expected_off, int64_t end, struct be_why *why);
 
 #endif

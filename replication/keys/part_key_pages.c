@@ -69,10 +69,10 @@ static int find_item(struct part_far *far, struct question *q, const struct look
 	int r;
 
 	if (!q->data.len)
-		return q->answer.v[0] ? -ENODATA : -EBADMSG;
+		return q->answer.v[0] ? PART_AT_END : -EBADMSG;
 	r = decode_at(far, q, &pos, ret);
 	if (r || !is_after(ret, l))
-		return r ?: q->answer.v[0] ? -ENODATA : -ERANGE;
+		return r ?: q->answer.v[0] ? PART_AT_END : -ERANGE;
 	pos = q->item_pos;
 	r = decode_at(far, q, &pos, ret);
 	if (!r && is_after(ret, l))
@@ -140,7 +140,7 @@ int part_far_list(struct read_ctx *rc, struct be_partition *p, const struct key_
 	int r;
 
 	if (!record_key_has_prefix(l.key, at->prefix))
-		return -ENODATA;
+		return PART_AT_END;
 	/* The name may be in a page that is dropped. */
 	l.key.len = MIN(l.key.len, sizeof(key));
 	look_keep_key(&l, key);

@@ -7,7 +7,7 @@
 static int begin(struct be_partition *p, struct record_key key)
 {
 	if (p->topic->deleted)
-		return -ESTALE;
+		return PART_DELETED;
 	if (key.len > PART_KEY_LEN_MAX)
 		return -ENAMETOOLONG;
 	return key_log_check(p) ?: part_wake(p);
@@ -39,7 +39,7 @@ static int next_remotely(struct read_ctx *rc, struct be_partition *p, enum look_
 	struct part_far *far = p->far;
 
 	if (far->has_view && offset < far->view.start)
-		return -ESTALE;
+		return PART_DELETED;
 	for (*ret_end = offset; !far->has_view || *ret_end < far->view.end;) {
 		const struct look l = { .what = what, .v = { *ret_end }, .key = key };
 		struct question *q;
@@ -51,17 +51,17 @@ static int next_remotely(struct read_ctx *rc, struct be_partition *p, enum look_
 				       ? -EINPROGRESS
 				       : r;
 		r = decode(far, q, *ret_end, ret);
-		if (r ? r != -ENODATA : (*ret)->head.base_offset < far->view.end)
+		if (r ? r != PART_AT_END : (*ret)->head.base_offset < far->view.end)
 			return r;
 		*ret_end = MIN(q->to, far->view.end);
 		if (q->to == q->answer.view.end && q->round >= read_since(rc, p->topic->all))
 			break;
 	}
-	return -ENODATA;
+	return PART_AT_END;
 }
 
-int part_key_batch(struct read_ctx *rc, struct be_partition *p, struct record_key key,
-		   int64_t offset, const struct batch **ret, int64_t *ret_end)
+enum read_verdict part_key_batch(struct read_ctx *rc, struct be_partition *p, struct record_key key,
+				 int64_t offset, const struct batch **ret, int64_t *ret_end)
 {
 	const int r = begin(p, key);
 
@@ -73,8 +73,9 @@ int part_key_batch(struct read_ctx *rc, struct be_partition *p, struct record_ke
 	return local_result(rc, READ_STORE(rc, p, key_log_next(p, part_view(p), key, offset, ret)));
 }
 
-int part_prefix_batch(struct read_ctx *rc, struct be_partition *p, struct record_key prefix,
-		      int64_t offset, const struct batch **ret, int64_t *ret_end)
+enum read_verdict part_prefix_batch(struct read_ctx *rc, struct be_partition *p,
+				    struct record_key prefix, int64_t offset,
+				    const struct batch **ret, int64_t *ret_end)
 {
 	const int r = begin(p, prefix);
 
@@ -86,8 +87,8 @@ int part_prefix_batch(struct read_ctx *rc, struct be_partition *p, struct record
 		rc, READ_STORE(rc, p, key_log_scan(p, part_view(p), prefix, offset, ret, ret_end)));
 }
 
-int part_key_list(struct read_ctx *rc, struct be_partition *p, const struct key_listing *l,
-		  struct key_item *ret)
+enum read_verdict part_key_list(struct read_ctx *rc, struct be_partition *p,
+				const struct key_listing *l, struct key_item *ret)
 {
 	const int r = begin(p, l->prefix);
 
@@ -98,8 +99,8 @@ int part_key_list(struct read_ctx *rc, struct be_partition *p, const struct key_
 	return local_result(rc, READ_STORE(rc, p, key_log_list(p, part_view(p), l, ret)));
 }
 
-int part_key_last(struct read_ctx *rc, struct be_partition *p, struct record_key key,
-		  const struct batch **ret)
+enum read_verdict part_key_last(struct read_ctx *rc, struct be_partition *p, struct record_key key,
+				const struct batch **ret)
 {
 	const struct look l = { .what = LOOK_KEY_LAST, .key = key };
 	const int r = begin(p, key);
@@ -113,8 +114,8 @@ int part_key_last(struct read_ctx *rc, struct be_partition *p, struct record_key
 			    READ_STORE(rc, p, key_log_last(p, part_view(p), key, INT64_MAX, ret)));
 }
 
-int part_key_back(struct read_ctx *rc, struct be_partition *p, struct record_key key,
-		  int64_t offset, int64_t n, int64_t *ret_offset, int64_t *ret_cnt)
+enum read_verdict part_key_back(struct read_ctx *rc, struct be_partition *p, struct record_key key,
+				int64_t offset, int64_t n, int64_t *ret_offset, int64_t *ret_cnt)
 {
 	const struct look l = { .what = LOOK_KEY_BACK, .v = { offset, n }, .key = key };
 	struct question *q = NULL;
@@ -145,7 +146,7 @@ int part_key_prepare(struct read_ctx *rc, struct be_partition *p, struct record_
 		return 0;
 	r = READ_STORE(rc, p, key_log_compare(p, part_view(p), key, expected_off, &end, &why));
 	/* The conflicting record belongs to a commit in progress, or waits for its sync. */
-	if ((r == -EEXIST || r == -EDOM) && end > part_view(p)->end)
+	if ((r == APPEND_CONFLICT || r == APPEND_TOO_EARLY) && end > part_view(p)->end)
 		r = -EBUSY;
 	return local_result(rc, r) == -EAGAIN ? -EAGAIN : 0;
 }

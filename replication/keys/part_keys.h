@@ -20,26 +20,28 @@
 /*
  * Like part_batch(): gets the key's first record at or after `offset`, as a batch of one record.
  *
- * -ENODATA sets *ret_end, and proves that [offset, *ret_end) has no such record. That is the end of
- * the view at some time since the request began (read_ctx.since). A remote view may have risen
+ * PART_AT_END sets *ret_end, and proves that [offset, *ret_end) has no such record. That is the end
+ * of the view at some time since the request began (read_ctx.since). A remote view may have risen
  * since then, and a reader that tried to catch up with it might never finish.
  */
-MUST_CHECK int part_key_batch(struct read_ctx *rc, struct be_partition *p, struct record_key key,
-			      int64_t offset, const struct batch **ret, int64_t *ret_end);
-/* Gets the key's newest record, which may be a tombstone. -ENODATA if there is none. */
-MUST_CHECK int part_key_last(struct read_ctx *rc, struct be_partition *p, struct record_key key,
-			     const struct batch **ret);
+MUST_CHECK enum read_verdict part_key_batch(struct read_ctx *rc, struct be_partition *p,
+					    struct record_key key, int64_t offset,
+					    const struct batch **ret, int64_t *ret_end);
+/* Gets the key's newest record, which may be a tombstone. PART_AT_END if there is none. */
+MUST_CHECK enum read_verdict part_key_last(struct read_ctx *rc, struct be_partition *p,
+					   struct record_key key, const struct batch **ret);
 /* Finds the first of the key's last n records before `offset`. *ret_cnt is how many of them exist.
  * If none does, *ret_offset is where the search began. For the newest records pass INT64_MAX, which
  * unlike the end of the view is the same when the request is retried. */
-MUST_CHECK int part_key_back(struct read_ctx *rc, struct be_partition *p, struct record_key key,
-			     int64_t offset, int64_t n, int64_t *ret_offset, int64_t *ret_cnt);
+MUST_CHECK enum read_verdict part_key_back(struct read_ctx *rc, struct be_partition *p,
+					   struct record_key key, int64_t offset, int64_t n,
+					   int64_t *ret_offset, int64_t *ret_cnt);
 
 /*
  * Gets the first key after l->after that has l->prefix and whose newest record before l->end is a
- * value. -ENODATA if there is none. The caller continues with the item's name as l->after, on any
- * broker, and merges partitions with record_key_compare(). The item is borrowed until the next read
- * of any partition.
+ * value. PART_AT_END if there is none. The caller continues with the item's name as l->after, on
+ * any broker, and merges partitions with record_key_compare(). The item is borrowed until the next
+ * read of any partition.
  *
  * To bound its work among deleted keys, the call may return an item without has_value. The caller
  * merges it like any other and continues after it, but does not show it.
@@ -47,14 +49,14 @@ MUST_CHECK int part_key_back(struct read_ctx *rc, struct be_partition *p, struct
  * A key that has a value throughout a listing appears exactly once. Its record is at or after
  * l->end only if compaction may have removed the earlier ones; see plog_key_list().
  */
-MUST_CHECK int part_key_list(struct read_ctx *rc, struct be_partition *p,
-			     const struct key_listing *l, struct key_item *ret);
+MUST_CHECK enum read_verdict part_key_list(struct read_ctx *rc, struct be_partition *p,
+					   const struct key_listing *l, struct key_item *ret);
 /* Like part_key_batch(), for all keys with a prefix. It reads the log from `offset` on, and fails
  * with -EINPROGRESS after a slice of work without a match. Call it again from *ret_end. It fails
- * with -ESTALE also if compaction may have removed a tombstone at or after `offset`. */
-MUST_CHECK int part_prefix_batch(struct read_ctx *rc, struct be_partition *p,
-				 struct record_key prefix, int64_t offset, const struct batch **ret,
-				 int64_t *ret_end);
+ * with PART_DELETED also if compaction may have removed a tombstone at or after `offset`. */
+MUST_CHECK enum read_verdict part_prefix_batch(struct read_ctx *rc, struct be_partition *p,
+					       struct record_key prefix, int64_t offset,
+					       const struct batch **ret, int64_t *ret_end);
 
 /* Call this before a part_append() by key, while the request can still be retried. Returns 0 or
  * -EAGAIN. part_append() itself never returns -EAGAIN. On a standalone broker it would block on
@@ -85,8 +87,8 @@ MUST_CHECK int part_prefix_watch(struct be_partition *p, struct record_key prefi
 				 struct part_key_watch *w);
 /* This and the next three calls accept a watch that has not been started. */
 void part_key_unwatch(struct part_key_watch *w);
-/* Reports that part_key_batch() at `offset` has just returned -ENODATA and `end`. The watch fires
- * after this call if the key has or gets a record at or after `end`. */
+/* Reports that part_key_batch() at `offset` has just returned PART_AT_END and `end`. The watch
+ * fires after this call if the key has or gets a record at or after `end`. */
 void part_key_drained(struct part_key_watch *w, int64_t offset, int64_t end);
 /* Returns the offset at which a reader at `offset` continues, because the key is known to have no
  * record in between. A truncation can lower the result, so ask again before each lookup. */

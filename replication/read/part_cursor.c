@@ -181,7 +181,7 @@ static enum part_result advance(struct part_cursor *c, int64_t to, enum part_res
 
 static enum part_result stall(struct part_cursor *c, int err, struct part_reading *ret)
 {
-	enum part_result result = err == -EIO ? READ_DAMAGED : READ_UNAVAILABLE;
+	enum part_result result = err == PART_CORRUPT ? READ_DAMAGED : READ_UNAVAILABLE;
 	const char *text = part_error(c->part, err);
 
 	if (!*ret->why.text)
@@ -193,7 +193,7 @@ static enum part_result stall(struct part_cursor *c, int err, struct part_readin
 	/* The next attempt must ask the other brokers again. */
 	c->read.since = 0;
 	c->miss_cnt = 0;
-	pause_for(c, err == -EHOSTUNREACH ? UNREACHABLE_MS : FAULT_MS);
+	pause_for(c, err == PART_UNREACHABLE ? UNREACHABLE_MS : FAULT_MS);
 	return result;
 }
 
@@ -208,24 +208,24 @@ static enum part_result await_view(struct part_cursor *c, struct part_reading *r
 		snprintf(ret->why.text, sizeof(ret->why.text),
 			 "no replica of %s-%u that can be reached has all committed records",
 			 c->part->topic->name, c->part->number);
-		return stall(c, -EHOSTUNREACH, ret);
+		return stall(c, PART_UNREACHABLE, ret);
 	}
 	/* A remote view from this time proves nothing later, so the next attempt asks again. */
 	c->read.since = 0;
 	pause_for(c, MIN(all->timers->now_ms - c->behind_ms + 1, BEHIND_MS));
-	ret->err = -EAGAIN;
+	ret->err = PART_MISSED;
 	return READ_NOT_YET;
 }
 
 static enum part_result fail(struct part_cursor *c, int err, struct part_reading *ret)
 {
 	PRE(err < 0);
-	if ((err == -ENODATA || err == -ESTALE) && !c->part->topic->deleted)
+	if ((err == PART_AT_END || err == PART_DELETED) && !c->part->topic->deleted)
 		return await_view(c, ret);
-	if (err != -EAGAIN)
+	if (err != PART_MISSED)
 		return stall(c, err, ret);
 	start_load(c);
-	ret->err = -EAGAIN;
+	ret->err = PART_MISSED;
 	return READ_NOT_YET;
 }
 
@@ -254,14 +254,14 @@ static int open_log(struct read_ctx *rc, struct be_partition *p, struct be_why *
 	return rc->may_block ? part_open_now(rc, p, why) : part_open(rc, p, why);
 }
 
-/* Fails with -ENODATA if the view may end before records that are committed. */
+/* Fails with PART_AT_END if the view may end before records that are committed. */
 static int confirm_end(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
 	int r = p->far ? part_open(rc, p, why) : 0;
 
 	if (r)
 		return r;
-	return !part_end_is(p, END_COMPLETE) || part_known_end(p) > part_view(p)->end ? -ENODATA
+	return !part_end_is(p, END_COMPLETE) || part_known_end(p) > part_view(p)->end ? PART_AT_END
 										      : 0;
 }
 
@@ -272,10 +272,10 @@ static enum part_result pass_damage(struct part_cursor *c, int64_t end, struct p
 	int r;
 
 	if (!(c->flags & CURSOR_PASSES_DAMAGE) || part_may_repair(c->part))
-		return stall(c, -EIO, ret);
+		return stall(c, PART_CORRUPT, ret);
 	r = part_pass_damage(part_cursor_ctx(c), c->part, c->offset, &from, &next, &b);
 	if (r || next <= c->offset)
-		return fail(c, r ? r : -EIO, ret);
+		return fail(c, r ? r : PART_CORRUPT, ret);
 	ret->from = from;
 	ret->batch = b;
 	return advance(c, MIN(next, end), READ_DAMAGED, ret);
@@ -291,11 +291,11 @@ static enum part_result read_batch(struct part_cursor *c, int64_t end, struct pa
 	int r = get(part_cursor_ctx(c), c->part, c->offset, &b);
 
 	/* A device may deliver at the second attempt what it has failed to read. */
-	if (r == -EIO && !c->part->far && c->offset >= part_local_start(c->part))
+	if (r == PART_CORRUPT && !c->part->far && c->offset >= part_local_start(c->part))
 		r = get(part_cursor_ctx(c), c->part, c->offset, &b);
-	if (r == -EIO)
+	if (r == PART_CORRUPT)
 		return pass_damage(c, end, ret);
-	if (r == -ENODATA)
+	if (r == PART_AT_END)
 		return advance(c, end, READ_GAP, ret);
 	if (r)
 		return fail(c, r, ret);
@@ -323,7 +323,7 @@ static enum part_result read_next(struct part_cursor *c, struct part_reading *re
 	if (c->flags & CURSOR_TO_COMMITTED)
 		r = confirm_end(part_cursor_ctx(c), p, &ret->why);
 	else if (c->stop < INT64_MAX)
-		r = -ENODATA;
+		r = PART_AT_END;
 	return r ? fail(c, r, ret) : advance(c, c->offset, READ_END, ret);
 }
 
@@ -335,7 +335,7 @@ enum part_result part_cursor_next(struct part_cursor *c, struct part_reading *re
 	if (c->offset >= c->stop)
 		return READ_END;
 	if (c->load)
-		return fail(c, -EAGAIN, ret);
+		return fail(c, PART_MISSED, ret);
 	result = read_next(c, ret);
 	ERGO(c->wake && ret->err, part_cursor_is_waiting(c));
 	return result;
@@ -361,7 +361,7 @@ enum part_result part_cursor_key_last(struct part_cursor *c, struct be_partition
 	if (result != READ_END)
 		return result;
 	r = part_key_last(part_cursor_ctx(c), p, (struct record_key){ key, key_len }, &b);
-	if (r == -ENODATA || r == -EOPNOTSUPP || r == -ENAMETOOLONG) {
+	if (r == PART_AT_END || r == -EOPNOTSUPP || r == -ENAMETOOLONG) {
 		result = advance(c, c->offset, READ_END, ret);
 	} else if (r) {
 		result = fail(c, r, ret);
@@ -399,7 +399,7 @@ int part_cursor_require_synced(struct part_cursor *c, const struct part_reading 
 	load = malloc(sizeof(*load));
 	if (!load) {
 		pause_for(c, FAULT_MS);
-		return -EAGAIN;
+		return PART_MISSED;
 	}
 	*load = (struct cursor_load){ .done.done = on_synced, .cursor = c };
 	list_put(&all_of(c)->cursor_loads, &load->link);
@@ -408,7 +408,7 @@ int part_cursor_require_synced(struct part_cursor *c, const struct part_reading 
 	r = part_wait_internal(c->part, PART_STABLE, &load->done);
 	if (r != -EINPROGRESS)
 		on_synced(&load->done, r, NULL);
-	return -EAGAIN;
+	return PART_MISSED;
 }
 
 enum part_result part_cursor_open(struct part_cursor *c, struct part_reading *ret)
@@ -417,7 +417,7 @@ enum part_result part_cursor_open(struct part_cursor *c, struct part_reading *re
 	int r;
 
 	clear(c, ret);
-	r = c->load ? -EAGAIN : open_log(part_cursor_ctx(c), c->part, &ret->why);
+	r = c->load ? PART_MISSED : open_log(part_cursor_ctx(c), c->part, &ret->why);
 	if (!r && c->flags & CURSOR_TO_COMMITTED)
 		r = confirm_end(part_cursor_ctx(c), c->part, &ret->why);
 	result = r ? fail(c, r, ret) : READ_END;

@@ -93,17 +93,18 @@ static int query_remote(struct read_ctx *rc, struct be_partition *p, enum look_w
 	return r;
 }
 
-int part_pos_of(struct read_ctx *rc, struct be_partition *p, int64_t offset, uint64_t *ret_pos)
+enum read_verdict part_pos_of(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			      uint64_t *ret_pos)
 {
 	/* The local log also knows where its last record ends. */
 	if (is_remote_offset(p, offset) && is_remote_offset(p, offset - 1))
 		return query_remote(rc, p, LOOK_POS_OF, offset, 0, (int64_t *)ret_pos);
 	if (is_deleted(p, offset))
-		return -ESTALE;
+		return PART_DELETED;
 	if (is_cold(p, offset)) {
 		int r = READ_BUCKET(rc, p, tier_read_pos_of(reader_of(p), offset, ret_pos));
 
-		if (r != -ENODATA)
+		if (r != PART_AT_END)
 			return r;
 		offset = p->log->start_offset;
 	}
@@ -111,21 +112,22 @@ int part_pos_of(struct read_ctx *rc, struct be_partition *p, int64_t offset, uin
 		*ret_pos = part_view(p)->end_pos;
 		return 0;
 	}
-	return offset > end_of(p) ? -ENODATA
+	return offset > end_of(p) ? PART_AT_END
 				  : READ_STORE(rc, p, plog_offset_to_pos(p->log, offset, ret_pos));
 }
 
-int part_offset_at(struct read_ctx *rc, struct be_partition *p, uint64_t pos, int64_t *ret_offset)
+enum read_verdict part_offset_at(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
+				 int64_t *ret_offset)
 {
 	int r;
 
 	if (is_remote_pos(p, pos))
 		return query_remote(rc, p, LOOK_OFFSET_AT, (int64_t)pos, 0, ret_offset);
 	if (reader_of(p) && pos < part_view(p)->start_pos)
-		return -ESTALE;
+		return PART_DELETED;
 	if (is_cold_pos(p, pos)) {
 		r = READ_BUCKET(rc, p, tier_read_offset_at(reader_of(p), pos, ret_offset));
-		if (r != -ENODATA)
+		if (r != PART_AT_END)
 			return r;
 		pos = p->log->start_pos;
 	}
@@ -136,21 +138,21 @@ int part_offset_at(struct read_ctx *rc, struct be_partition *p, uint64_t pos, in
 	return r;
 }
 
-/* Searches the cold records from *off on. -ENODATA: the search continues in the local log. */
+/* Searches the cold records from *off on. PART_AT_END: the search continues in the local log. */
 static int find_cold_time(struct read_ctx *rc, struct be_partition *p, const struct time_span *t,
 			  bool inside, int64_t stop, int64_t *off)
 {
 	if (is_deleted(p, *off))
 		*off = part_view(p)->start;
 	if (!is_cold(p, *off))
-		return -ENODATA;
+		return PART_AT_END;
 	return READ_BUCKET(
 		rc, p,
 		tier_read_find_time(reader_of(p), t, inside, MIN(stop, p->log->start_offset), off));
 }
 
-int part_offset_of_time(struct read_ctx *rc, struct be_partition *p, int64_t ts_ms,
-			int64_t *ret_offset)
+enum read_verdict part_offset_of_time(struct read_ctx *rc, struct be_partition *p, int64_t ts_ms,
+				      int64_t *ret_offset)
 {
 	const struct time_span t = { ts_ms, INT64_MAX };
 	int64_t off = 0;
@@ -159,7 +161,7 @@ int part_offset_of_time(struct read_ctx *rc, struct be_partition *p, int64_t ts_
 	if (p->far)
 		return query_remote(rc, p, LOOK_OFFSET_OF_TIME, ts_ms, 0, ret_offset);
 	r = find_cold_time(rc, p, &t, true, INT64_MAX, &off);
-	if (r == -ENODATA)
+	if (r == PART_AT_END)
 		r = READ_STORE(rc, p, plog_time_to_offset(p->log, ts_ms, &off));
 	if (!r && is_deleted(p, off))
 		r = READ_STORE(rc, p,
@@ -170,8 +172,9 @@ int part_offset_of_time(struct read_ctx *rc, struct be_partition *p, int64_t ts_
 	return r;
 }
 
-int part_find_time(struct read_ctx *rc, struct be_partition *p, const struct time_span *t,
-		   bool inside, int64_t off, int64_t stop, uint64_t work_max, int64_t *ret_off)
+enum read_verdict part_find_time(struct read_ctx *rc, struct be_partition *p,
+				 const struct time_span *t, bool inside, int64_t off, int64_t stop,
+				 uint64_t work_max, int64_t *ret_off)
 {
 	int64_t v[5] = { t->from_ms, t->to_ms, inside, off, stop }, results[3] = { 0 };
 	int r;
@@ -190,7 +193,7 @@ int part_find_time(struct read_ctx *rc, struct be_partition *p, const struct tim
 			r = -EINPROGRESS;
 		if (!r || r == -EINPROGRESS)
 			*ret_off = off;
-		if (r != -ENODATA)
+		if (r != PART_AT_END)
 			return r;
 		off = is_cold(p, v[3]) || is_deleted(p, v[3]) ? part_local_start(p) : off;
 		work_max -= MIN(work_max, tier_cache_work(p->topic->all->cache));
@@ -209,8 +212,8 @@ static int cut_locally(struct read_ctx *rc, struct be_partition *p, uint64_t fro
 	return r;
 }
 
-int part_cut(struct read_ctx *rc, struct be_partition *p, uint64_t from, int64_t from_off,
-	     uint64_t to, struct batch_cut *ret)
+enum read_verdict part_cut(struct read_ctx *rc, struct be_partition *p, uint64_t from,
+			   int64_t from_off, uint64_t to, struct batch_cut *ret)
 {
 	int64_t v[5] = { (int64_t)from, from_off, (int64_t)to }, results[3] = { 0 };
 	int r;
@@ -227,8 +230,8 @@ int part_cut(struct read_ctx *rc, struct be_partition *p, uint64_t from, int64_t
 		return cut_locally(rc, p, p->log->start_pos, p->log->start_offset, to, ret);
 	r = to < p->log->start_pos
 		    ? READ_BUCKET(rc, p, tier_read_cut(reader_of(p), from, from_off, to, ret))
-		    : -ENODATA;
-	if (r != -ENODATA)
+		    : PART_AT_END;
+	if (r != PART_AT_END)
 		return r;
 	*ret = (struct batch_cut){ .pos = to, .off = p->log->start_offset };
 	return 0;
@@ -247,8 +250,8 @@ int64_t part_cold_end(struct be_partition *p)
 	return p->far || !p->is_open ? part_remote(p)->end : part_local_start(p);
 }
 
-int part_record(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-		struct part_record *ret)
+enum read_verdict part_record(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			      struct part_record *ret)
 {
 	const struct batch *b;
 	struct tier_record t;
@@ -259,11 +262,11 @@ int part_record(struct read_ctx *rc, struct be_partition *p, int64_t offset,
 		r = READ_BUCKET(rc, p, tier_read_record(reader_of(p), offset, &t));
 		if (!r)
 			*ret = (struct part_record){ t.offset, t.timestamp_ms, t.leader_epoch };
-		if (r != -ENODATA)
+		if (r != PART_AT_END)
 			return r;
 		offset = p->log->start_offset;
 	}
-	r = offset < part_view(p)->end ? part_batch(rc, p, offset, &b) : -ENODATA;
+	r = offset < part_view(p)->end ? part_batch(rc, p, offset, &b) : PART_AT_END;
 	if (r)
 		return r;
 	offset = MAX(offset, b->head.base_offset);
@@ -278,18 +281,18 @@ static int take_epochs(void *ret, const struct batch_head *h)
 	return 1;
 }
 
-int part_epochs(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-		struct batch_epochs *ret)
+enum read_verdict part_epochs(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			      struct batch_epochs *ret)
 {
 	int r;
 
 	if (p->far)
 		return part_far_epochs(rc, p, offset, ret);
 	if (offset < part_view(p)->start)
-		return -ESTALE;
+		return PART_DELETED;
 	if (is_cold(p, offset)) {
 		r = READ_BUCKET(rc, p, tier_read_epochs(reader_of(p), offset, ret));
-		if (r != -ENODATA)
+		if (r != PART_AT_END)
 			return r;
 		offset = p->log->start_offset;
 	}
@@ -298,7 +301,7 @@ int part_epochs(struct read_ctx *rc, struct be_partition *p, int64_t offset,
 		    : 0;
 	if (r < 0)
 		return r;
-	return r && ret->start < part_view(p)->end ? 0 : -ENODATA;
+	return r && ret->start < part_view(p)->end ? 0 : PART_AT_END;
 }
 
 static int epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t offset, int32_t *ret)
@@ -312,38 +315,39 @@ static int epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t off
 		rec.leader_epoch = part_remote(p)->last_epoch;
 	else
 		r = part_epochs(rc, p, offset - 1, &rec);
-	if (r && r != -ENODATA)
+	if (r && r != PART_AT_END)
 		return r;
 	*ret = rec.leader_epoch;
 	return 0;
 }
 
-int part_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t epoch, int32_t *ret_epoch,
-		   int64_t *ret_end)
+enum read_verdict part_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t epoch,
+				 int32_t *ret_epoch, int64_t *ret_end)
 {
-	int r = p->far ? -ENODATA
+	int r = p->far ? PART_AT_END
 		       : READ_STORE(rc, p, plog_epoch_end(p->log, epoch, ret_epoch, ret_end));
 
 	if (r || *ret_end > p->log->start_offset || !is_cold(p, p->log->start_offset - 1))
 		return r;
 	r = READ_BUCKET(rc, p, tier_read_epoch_end(reader_of(p), epoch, ret_epoch, ret_end));
-	if (r == -ENODATA)
+	if (r == PART_AT_END)
 		*ret_epoch = part_remote(p)->last_epoch;
-	return r == -ENODATA ? 0 : r;
+	return r == PART_AT_END ? 0 : r;
 }
 
-int part_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t offset, int32_t *ret)
+enum read_verdict part_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				    int32_t *ret)
 {
-	return p->replica && !p->far ? epoch_before(rc, p, offset, ret) : -ENODATA;
+	return p->replica && !p->far ? epoch_before(rc, p, offset, ret) : PART_AT_END;
 }
 
-int part_find_lost(struct read_ctx *rc, struct be_partition *p, int64_t offset, int32_t epoch,
-		   int64_t *ret_from)
+enum read_verdict part_find_lost(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				 int32_t epoch, int64_t *ret_from)
 {
 	int32_t found;
 	int r = p->replica && !p->far
 			? epoch_before(rc, p, MIN(offset, p->log->next_offset), &found)
-			: -ENODATA;
+			: PART_AT_END;
 
 	if (r || found > epoch)
 		return r ? r : part_epoch_end(rc, p, epoch, &found, ret_from);
@@ -356,8 +360,8 @@ uint64_t parts_far_leaders(const struct parts *all)
 	return all->far_leaders;
 }
 
-int part_far_kept(struct read_ctx *rc, struct be_partition *p, int64_t offset, int32_t epoch,
-		  int64_t *ret)
+enum read_verdict part_far_kept(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				int32_t epoch, int64_t *ret)
 {
 	int64_t from = MIN(offset, part_far_view(p)->end), off = from;
 	struct batch_epochs b;
@@ -378,7 +382,7 @@ int part_far_kept(struct read_ctx *rc, struct be_partition *p, int64_t offset, i
 	if (off < from)
 		*ret = off;
 	/* The view may end before the leader's log does. */
-	return off < from || from == offset ? 0 : -ENODATA;
+	return off < from || from == offset ? 0 : PART_AT_END;
 }
 
 uint64_t part_work(const struct be_partition *p)
@@ -439,8 +443,8 @@ static int back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int
 	return READ_STORE(rc, p, back_locally(p->log, offset, n, ret_offset, ret_cnt));
 }
 
-int part_back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t n,
-	      int64_t *ret_offset, int64_t *ret_cnt)
+enum read_verdict part_back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t n,
+			    int64_t *ret_offset, int64_t *ret_cnt)
 {
 	const bool filters = !p->far && part_hidden_end(p) && n <= BACK_EXACT_MAX;
 	int64_t cnt, hidden_cnt = 0;
@@ -459,8 +463,8 @@ int part_back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64
 	return 0;
 }
 
-int part_back_offsets(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t n,
-		      int64_t *ret_offset, int64_t *ret_cnt)
+enum read_verdict part_back_offsets(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				    int64_t n, int64_t *ret_offset, int64_t *ret_cnt)
 {
 	return back(rc, p, offset, n, true, ret_offset, ret_cnt);
 }
@@ -536,7 +540,7 @@ static int tiered_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t po
 	}
 	*ret_next = part_view(p)->start_pos;
 	if (pos < *ret_next)
-		return -ESTALE;
+		return PART_DELETED;
 	*ret_next = p->log->start_pos;
 	r = READ_BUCKET(rc, p, tier_read_bytes(reader, pos, max_len, &mem, &len, ret_next));
 	if (!r)
@@ -546,11 +550,11 @@ static int tiered_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t po
 					    .fd = -1,
 					    .file_pos = pos,
 					    .len = (size_t)MIN(len, p->log->start_pos - pos) };
-	return r == -ENODATA ? -ENXIO : r;
+	return r == PART_AT_END ? PART_HOLE : r;
 }
 
-int part_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t max_len,
-	       struct part_bytes *ret, uint64_t *ret_next)
+enum read_verdict part_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
+			     size_t max_len, struct part_bytes *ret, uint64_t *ret_next)
 {
 	uint64_t end = end_pos_of(p);
 	struct plog_extent e;
@@ -570,7 +574,7 @@ int part_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t
 	if (reader_of(p) && pos < MAX(p->log->start_pos, part_view(p)->start_pos))
 		return tiered_bytes(rc, p, pos, max_len, ret, ret_next);
 	if (pos >= end)
-		return -ENODATA;
+		return PART_AT_END;
 	r = READ_STORE(rc, p,
 		       plog_extent(p->log, pos, (size_t)MIN(max_len, end - pos), &e, ret_next));
 	if (!r)
@@ -578,19 +582,20 @@ int part_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t
 	return r;
 }
 
-int part_held_bytes(struct read_ctx *rc, struct segment *seg, uint64_t pos, size_t max_len,
-		    struct part_bytes *ret)
+enum read_verdict part_held_bytes(struct read_ctx *rc, struct segment *seg, uint64_t pos,
+				  size_t max_len, struct part_bytes *ret)
 {
 	const struct be_partition *p = seg->plog->owner;
 	struct plog_extent e;
-	int r = p->erasures ? -ENXIO : READ_STORE(rc, p, plog_extent_held(seg, pos, max_len, &e));
+	int r = p->erasures ? PART_HOLE
+			    : READ_STORE(rc, p, plog_extent_held(seg, pos, max_len, &e));
 
 	if (!r)
 		take_extent(&e, ret);
 	return r;
 }
 
-int part_copy(struct read_ctx *rc, const struct part_bytes *b, void *buf)
+enum read_verdict part_copy(struct read_ctx *rc, const struct part_bytes *b, void *buf)
 {
 	struct plog_extent e = {
 		.seg = b->seg, .fd = b->fd, .file_pos = b->file_pos, .len = b->len
@@ -636,14 +641,16 @@ static int seek_stored_data(struct read_ctx *rc, struct be_partition *p, uint64_
 		pos = MAX(pos, part_view(p)->start_pos);
 	r = is_cold_pos(p, pos)
 		    ? READ_BUCKET(rc, p, tier_read_seek_data(reader_of(p), pos, ret_pos))
-		    : -ENODATA;
-	if (r != -ENODATA)
+		    : PART_AT_END;
+	if (r != PART_AT_END)
 		return r;
-	r = pos < end_pos_of(p) ? READ_STORE(rc, p, plog_seek_data(p->log, pos, ret_pos)) : -ENXIO;
-	return !r && *ret_pos >= end_pos_of(p) ? -ENXIO : r;
+	r = pos < end_pos_of(p) ? READ_STORE(rc, p, plog_seek_data(p->log, pos, ret_pos))
+				: PART_HOLE;
+	return !r && *ret_pos >= end_pos_of(p) ? PART_HOLE : r;
 }
 
-int part_seek_data(struct read_ctx *rc, struct be_partition *p, uint64_t pos, uint64_t *ret_pos)
+enum read_verdict part_seek_data(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
+				 uint64_t *ret_pos)
 {
 	size_t len = 1;
 	int r;
@@ -654,7 +661,7 @@ int part_seek_data(struct read_ctx *rc, struct be_partition *p, uint64_t pos, ui
 	if (r || !part_hidden_end(p))
 		return r;
 	r = part_visible_bytes(rc, p, *ret_pos, &len, ret_pos);
-	return r == -ENXIO && *ret_pos < part_view(p)->end_pos ? 0 : r;
+	return r == PART_HOLE && *ret_pos < part_view(p)->end_pos ? 0 : r;
 }
 
 static int get_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
@@ -666,17 +673,17 @@ static int get_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset
 	if (is_remote_offset(p, offset))
 		return part_far_batch(rc, p, offset, ret);
 	if (is_deleted(p, offset))
-		return -ESTALE;
+		return PART_DELETED;
 	if (is_cold(p, offset)) {
 		r = READ_BUCKET(rc, p, tier_read_batch(reader_of(p), offset, ret));
-		if (r != -ENODATA)
+		if (r != PART_AT_END)
 			return r;
 		offset = p->log->start_offset;
 	}
-	r = offset < end_of(p) ? READ_STORE(rc, p, get_local(p->log, offset, &b)) : -ENODATA;
+	r = offset < end_of(p) ? READ_STORE(rc, p, get_local(p->log, offset, &b)) : PART_AT_END;
 	/* After a gap left by compaction, the next batch may be uncommitted. */
 	if (!r && b->head.base_offset >= end_of(p))
-		r = -ENODATA;
+		r = PART_AT_END;
 	if (p->far && r && r != -EAGAIN)
 		return part_far_batch(rc, p, offset, ret);
 	if (!r)
@@ -684,8 +691,8 @@ static int get_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset
 	return r;
 }
 
-int part_batch_unfiltered(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-			  const struct batch **ret)
+enum read_verdict part_batch_unfiltered(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+					const struct batch **ret)
 {
 	return get_batch(rc, p, offset, plog_batch, ret);
 }
@@ -703,8 +710,8 @@ static int get_visible(struct read_ctx *rc, struct be_partition *p, int64_t offs
 		       : get_batch(rc, p, offset, get_local, ret);
 }
 
-int part_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-	       const struct batch **ret)
+enum read_verdict part_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			     const struct batch **ret)
 {
 	return get_visible(rc, p, offset, plog_batch, ret);
 }
@@ -716,8 +723,8 @@ bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct ba
 	return may_have && offset >= part_view(p)->end && !plog_batch(p->log, offset, ret);
 }
 
-int part_batch_stored(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-		      const struct batch **ret)
+enum read_verdict part_batch_stored(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				    const struct batch **ret)
 {
 	return get_visible(rc, p, offset, plog_batch_stored, ret);
 }
@@ -771,18 +778,18 @@ int part_export(struct read_ctx *rc, struct be_partition *p, int64_t offset, siz
 	int r;
 
 	if (is_deleted(p, offset))
-		return -ESTALE;
+		return PART_DELETED;
 	if (is_cold(p, offset)) {
 		r = READ_BUCKET(rc, p, tier_read_export(reader_of(p), offset, out, ret_next));
-		if (r != -ENODATA)
+		if (r != PART_AT_END)
 			return r;
 		offset = p->log->start_offset;
 	}
 	return part_export_log(rc, p, offset, max_bytes, out, ret_next);
 }
 
-int part_pass_damage(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t *ret_from,
-		     int64_t *ret_next, const struct batch **ret)
+enum read_verdict part_pass_damage(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				   int64_t *ret_from, int64_t *ret_next, const struct batch **ret)
 {
 	int64_t v[5] = { offset }, results[3] = { 0 };
 	int r;
@@ -800,7 +807,7 @@ int part_pass_damage(struct read_ctx *rc, struct be_partition *p, int64_t offset
 		*ret_next = p->log->start_offset;
 		r = READ_BUCKET(rc, p, tier_read_pass_damage(reader_of(p), offset, ret_next));
 		*ret_next = MIN(*ret_next, p->log->start_offset);
-		return r == -ENODATA ? 0 : r;
+		return r == PART_AT_END ? 0 : r;
 	}
 	return READ_STORE(rc, p, plog_pass_damage(p->log, offset, ret_from, ret_next, ret));
 }

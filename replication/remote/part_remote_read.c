@@ -550,7 +550,7 @@ static void take_response(struct part_far *far, struct question *q, const struct
 		buf_reset(&q->data);
 	all->far_bytes += q->data.len;
 	take_view(far, a, q->round);
-	if (a->err == -ENODATA && has_data(q) && q->look.what != LOOK_BYTES &&
+	if (a->err == PART_AT_END && has_data(q) && q->look.what != LOOK_BYTES &&
 	    !take_gap(far, q, a)) {
 		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
 		return;
@@ -686,11 +686,11 @@ int part_far_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, si
 	if (r)
 		return r;
 	if (far->has_view && pos >= far->view.end_pos)
-		return -ENODATA;
+		return PART_AT_END;
 	/* Deleted records are not served, even if they are still cached. */
 	if (far->has_view && pos < far->view.start_pos) {
 		*ret_next = far->view.start_pos;
-		return -ESTALE;
+		return PART_DELETED;
 	}
 	r = part_far_ask(rc, far, &l, &q);
 	if (r && q)
@@ -721,12 +721,12 @@ static int find_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
 		struct question *q;
 
 		if (far->has_view && off >= far->view.end)
-			return -ENODATA;
+			return PART_AT_END;
 		if (far->has_view && off < far->view.start)
-			return -ESTALE;
+			return PART_DELETED;
 		r = part_far_ask(rc, far, &l, &q);
 		/* The view has risen past the offset since that response. */
-		if (r == -ENODATA && far->has_view) {
+		if (r == PART_AT_END && far->has_view) {
 			part_far_forget(far, q);
 			r = part_far_ask(rc, far, &l, &q);
 		}
@@ -738,7 +738,7 @@ static int find_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
 	if (r < 0)
 		return r;
 	off = ret_epochs ? ret_epochs->start : far->decoded.batch.head.base_offset;
-	return off < far->view.end ? 0 : -ENODATA;
+	return off < far->view.end ? 0 : PART_AT_END;
 }
 
 int part_far_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,

@@ -74,14 +74,14 @@ static int get_batches(struct read_ctx *rc, struct be_partition *p, int64_t off,
 	do {
 		buf_reset(out);
 		if (off >= part_view(p)->end)
-			return -ENODATA;
+			return PART_AT_END;
 		r = part_export(rc, p, off, LOOK_BYTES_MAX, out, &off);
 	} while (!r && !le32_load(out->data));
 	if (r || !has_only_skips(out) || out->len < LOOK_BYTES_MAX / 2)
 		return r;
 	/* A long run of skips is passed here, so that it takes only one request. */
 	r = part_record(rc, p, off, &next);
-	if (r && r != -ENODATA)
+	if (r && r != PART_AT_END)
 		return r;
 	buf_reset(out);
 	return part_export(rc, p, r ? part_view(p)->end - 1 : next.offset, LOOK_BYTES_MAX, out,

@@ -359,10 +359,9 @@ void part_kept_drop(struct parts *all);
 bool part_kept_on_disk(struct parts *all, struct disk_req *req);
 
 /* part_payload.c: compares the end of the local log with a conditional append's offset. Fails with
- * -EEXIST, or with -EDOM if the log is shorter. Writers get -ERANGE for that, but between brokers
- * -ERANGE reports a gap in the sequence numbers. */
-MUST_CHECK int part_check_offset(const struct be_partition *p, int64_t expected_off,
-				 struct be_why *why);
+ * APPEND_CONFLICT or APPEND_TOO_EARLY. */
+MUST_CHECK enum append_verdict part_check_offset(const struct be_partition *p, int64_t expected_off,
+						 struct be_why *why);
 /* Gets the key of cnt > 0 records. Fails with -EINVAL unless all have the same one. */
 MUST_CHECK int part_common_key(const struct record *recs, uint32_t cnt, struct record_key *ret,
 			       struct be_why *why);
@@ -419,13 +418,13 @@ bool part_lead_must_confirm(int err);
  * record, so the rejection waits until it is committed. */
 static inline bool append_is_taken(const struct append_head *h, int err)
 {
-	return err == -EEXIST && h->origin == APPEND_CONDITIONAL;
+	return err == APPEND_CONFLICT && h->origin == APPEND_CONDITIONAL;
 }
 /* Whether the error is a mismatch of key_log_compare(). The rejection waits until the records
- * before pr->conflict_end are committed, and -EDOM also waits for a confirmation. */
+ * before pr->conflict_end are committed, and APPEND_TOO_EARLY also waits for a confirmation. */
 static inline bool append_is_key_conflict(const struct append_head *h, int err)
 {
-	return h->is_by_key && (err == -EEXIST || err == -EDOM);
+	return h->is_by_key && (err == APPEND_CONFLICT || err == APPEND_TOO_EARLY);
 }
 /* Asks for a round trip that starts after this call. Returns its number. */
 uint64_t part_lead_confirm(struct parts *all);

@@ -240,9 +240,10 @@ static void remove_evidence(struct log *l)
 
 /* ---- The calls of the engine ---- */
 
-int part_append(struct be_partition *p, const struct part_payload *what,
-		const struct part_origin *from, const struct part_condition *condition,
-		struct part_appended *ret, struct be_why *why)
+enum append_verdict part_append(struct be_partition *p, const struct part_payload *what,
+				const struct part_origin *from,
+				const struct part_condition *condition, struct part_appended *ret,
+				struct be_why *why)
 {
 	struct send s = { { from->sender, from->sequence, what->cnt, false }, .is_oldest = true };
 	struct log *l = log_of(p);

@@ -184,7 +184,7 @@ static int try_scan(struct producer_step *s)
 	    (s->part->far || part_end_is(s->part, END_SETTLED)))
 		return producers_scan(s->all, s->part, &s->cursor);
 	part_cursor_seek(&s->cursor, s->part, part_view(s->part)->end, s->end);
-	part_cursor_fail(&s->cursor, -ENODATA, &got);
+	part_cursor_fail(&s->cursor, PART_AT_END, &got);
 	return got.err;
 }
 

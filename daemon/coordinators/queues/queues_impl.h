@@ -289,8 +289,8 @@ void holder_return(struct queue_holder *h, uint64_t first, uint64_t last);
 
 /* ---- queues_scan.c ---- */
 
-/* Drops the state of records that the log has lost. Returns -ENODATA if that is not known yet, or
- * the error of a read. */
+/* Drops the state of records that the log has lost. Returns PART_AT_END if that is not known yet,
+ * or the error of a read. */
 int qpart_check_end(struct read_ctx *rc, struct coord_part *part);
 /* How long the partition has had records that it cannot read, or 0 if it has none. */
 int64_t qpart_stalled_ms(const struct coord_part *part);

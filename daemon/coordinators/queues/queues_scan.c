@@ -116,7 +116,7 @@ enum part_result qpart_get(struct coord_part *part, int64_t off, struct part_rea
 /* ---- The ends of the log ---- */
 
 /* A replica may stay unsettled for as long as too few are in sync. It can still prove that it has
- * the records that the queue knows. Returns -ENODATA if it cannot. */
+ * the records that the queue knows. Returns PART_AT_END if it cannot. */
 static int check_unsettled(struct read_ctx *rc, struct coord_part *part)
 {
 	const struct queue *q = &part->q;
@@ -124,9 +124,9 @@ static int check_unsettled(struct read_ctx *rc, struct coord_part *part)
 	int r;
 
 	if (part->p->far || !part->p->is_open || q->top > part_view(part->p)->end)
-		return -ENODATA;
+		return PART_AT_END;
 	r = q->epoch < 0 ? 0 : part_epoch_before(rc, part->p, q->top, &epoch);
-	return r || epoch == q->epoch ? r : -ENODATA;
+	return r || epoch == q->epoch ? r : PART_AT_END;
 }
 
 /* Finds the offset from which the log no longer has the records that the queue knows. */
@@ -150,11 +150,11 @@ static int find_loss(struct read_ctx *rc, struct coord_part *part, int64_t *ret)
 	/* As for committed offsets, an end that can still rise proves no loss. */
 	if (q->top > end &&
 	    (p->far || (p->replica && (q->top <= part_written(p) || q->epoch >= part_epoch(p)))))
-		return -ENODATA;
+		return PART_AT_END;
 	if (p->is_open && !p->far && q->epoch >= 0)
 		r = part_find_lost(rc, p, q->top, q->epoch, &replaced);
 	*ret = MIN(end, replaced);
-	return r == -ENODATA ? 0 : r;
+	return r == PART_AT_END ? 0 : r;
 }
 
 int qpart_check_end(struct read_ctx *rc, struct coord_part *part)
@@ -274,7 +274,7 @@ static int epoch_of(struct coord_part *part, enum part_result result,
 	if (result == READ_GAP && part_leader_epoch(part->p) > part->q.epoch)
 		r = part_epochs(part_cursor_ctx(&part->scan), part->p, got->to - 1, &next);
 	*ret = r ? -1 : next.leader_epoch;
-	return r == -ENODATA ? 0 : r;
+	return r == PART_AT_END ? 0 : r;
 }
 
 /* Scans records of one batch, or a gap, before `end`. */
@@ -353,7 +353,7 @@ static enum part_result scan_part(struct coord_part *part, int64_t *budget,
 		return result;
 	if (must_check_end(part))
 		r = qpart_check_end(part_cursor_ctx(&part->scan), part);
-	if (r && r != -ENODATA)
+	if (r && r != PART_AT_END)
 		return part_cursor_fail(&part->scan, r, got);
 	qpart_check_start(part);
 	/* Until the check succeeds, the top must stay as it is. */
@@ -371,7 +371,7 @@ static enum part_result scan_part(struct coord_part *part, int64_t *budget,
 	part->has_more = queue_scan_next(q) < end;
 	if (part_result_is_stuck(result) || part->has_more || end == part_view(p)->end)
 		return result;
-	return part_cursor_fail(&part->scan, -ENODATA, got);
+	return part_cursor_fail(&part->scan, PART_AT_END, got);
 }
 
 void feed_scan(struct coord_feed *f)
