@@ -47,6 +47,20 @@ static inline bool part_is_backlogged(const struct be_partition *p)
 	return p->log && store_is_backlogged(p->topic->all->store, p->log);
 }
 
+/* The half of part_check() that tells whether the replicas can take records. */
+MUST_CHECK int part_check_storage(struct be_partition *p, struct be_why *why);
+/* Whether the records up to `end` must be synced before they count as PART_COMMITTED. It is
+ * false for a replicated partition, whose leader decides. */
+bool part_must_flush(const struct be_partition *p, int64_t end);
+/* Like part_batch(), but may return batch.compressed instead of the records. */
+MUST_CHECK enum read_verdict part_batch_stored(struct read_ctx *rc, struct be_partition *p,
+					       int64_t offset, const struct batch **ret);
+/* After part_batch() failed with PART_CORRUPT: finds where the corruption starts, where the log
+ * resumes, and the intact parts of the batch in between. See plog_pass_damage(). */
+MUST_CHECK enum read_verdict part_pass_damage(struct read_ctx *rc, struct be_partition *p,
+					      int64_t offset, int64_t *ret_from, int64_t *ret_next,
+					      const struct batch **ret);
+
 /* The parts of part_end_is() and part_require_end(). */
 bool part_has_ends(struct be_partition *p);
 bool part_is_current(const struct be_partition *p);

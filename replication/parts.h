@@ -1,13 +1,12 @@
 /*
- * The state that all partitions of a broker share, and the calls that drive them. The broker and
- * its cluster code configure this state and pass it the store's events. Code that only appends and
- * reads uses part.h.
+ * The state that all partitions of a broker share. The broker and its cluster code configure this
+ * state, and pass it the store's events. Code that only appends and reads uses part.h.
  */
 #ifndef TOPICFS_REPLICATION_PARTS_H
 #define TOPICFS_REPLICATION_PARTS_H
 
 #include "lib/base/time/timer.h"
-#include "replication/part.h"
+#include "replication/driver.h"
 #include "replication/part_latency.h"
 #include "replication/read/part_lease.h"
 #include "store/store.h"

@@ -2,6 +2,7 @@
 
 #include "lib/base/fund.h"
 #include "lib/base/log.h"
+#include "replication/driver.h"
 #include "store/store_impl.h"
 
 #include <errno.h>

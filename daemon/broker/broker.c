@@ -21,6 +21,7 @@
 #include "lib/base/clock.h"
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
+#include "replication/driver.h"
 #include "replication/keys/part_expiry.h"
 #include "replication/keys/part_keys.h"
 #include "store/log/keys/key_index.h"

@@ -9,6 +9,7 @@
 #include "daemon/coordinators/groups/coordinator.h"
 #include "lib/base/log.h"
 #include "lib/net/address.h"
+#include "replication/driver.h"
 
 #include <errno.h>
 #include <stdio.h>

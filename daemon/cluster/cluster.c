@@ -6,6 +6,7 @@
 #include "lib/base/log.h"
 #include "lib/base/producer_id.h"
 #include "lib/net/tcp.h"
+#include "replication/driver.h"
 
 #include <errno.h>
 #include <stdio.h>

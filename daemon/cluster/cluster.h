@@ -14,6 +14,7 @@
 #include "daemon/core/host.h"
 #include "raft/metalog/quorum.h"
 
+struct part_events;
 struct cluster;
 
 /* Listens and starts connecting to the peers. On an error, fills in sentence (SENTENCE_MAX). */

@@ -8,6 +8,7 @@
 #include "daemon/coordinators/producers/producers.h"
 #include "daemon/coordinators/transactions/transactions_kafka.h"
 #include "fusefs/forward/remote.h"
+#include "replication/driver.h"
 
 void cluster_on_remote(struct cluster *c, uint32_t node, const struct id_scope *scope,
 		       const struct remote_head *head, const void *data, size_t len)

@@ -8,6 +8,7 @@
 #include "replication/replica/part_replica.h"
 
 #include "lib/base/log.h"
+#include "replication/driver.h"
 #include "store/replica/copy.h"
 #include "store/replica/sequences.h"
 

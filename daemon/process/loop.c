@@ -36,6 +36,7 @@
 #include "lib/base/clock.h"
 #include "lib/base/log.h"
 #include "raft/metalog/quorum.h"
+#include "replication/driver.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -12,6 +12,7 @@
 #include "fusefs/socket/service.h"
 #include "lib/base/clock.h"
 #include "lib/base/log.h"
+#include "replication/driver.h"
 
 /* If other brokers do not respond for this long, they see a restart as they would see a crash. */
 #define HAND_OVER_MS 500

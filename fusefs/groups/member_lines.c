@@ -7,6 +7,7 @@
 
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
+#include "replication/read/part_bytes.h"
 
 #include <errno.h>
 #include <stdio.h>

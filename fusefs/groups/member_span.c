@@ -2,6 +2,7 @@
  * What a stream of a group has given: spans, and the gives that they name. See member.h.
  */
 #include "fusefs/groups/member.h"
+#include "replication/read/part_bytes.h"
 
 #include "shared/backend/backend_groups.h"
 #include "shared/backend/backend_topics.h"

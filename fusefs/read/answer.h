@@ -6,6 +6,7 @@
 #define TOPICFS_FUSEFS_ANSWER_H
 
 #include "fusefs/fs.h"
+#include "replication/read/part_bytes.h"
 
 #define ANSWER_EXTENT_CNT_MAX 16U
 

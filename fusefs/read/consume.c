@@ -24,6 +24,7 @@
 #include "fusefs/write/produce.h"
 
 #include "lib/base/log.h"
+#include "replication/read/part_bytes.h"
 
 #include <errno.h>
 #include <fcntl.h>

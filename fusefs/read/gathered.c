@@ -1,4 +1,5 @@
 #include "fusefs/read/gathered.h"
+#include "replication/read/part_bytes.h"
 
 #include <errno.h>
 

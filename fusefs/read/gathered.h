@@ -12,6 +12,8 @@
 #include "lib/base/buf.h"
 #include "replication/part.h"
 
+struct part_bytes;
+
 /* A zeroed one is empty. */
 struct gathered {
 	struct buf pieces, bytes;

@@ -1,6 +1,7 @@
 #include "fusefs/read/partition_file.h"
 
 #include "fusefs/read/bytes.h"
+#include "replication/read/part_bytes.h"
 
 /* BusyBox's tail starts 640 KiB before the end, and the others read backwards in smaller blocks. */
 #define END_LEN MIB

@@ -9,6 +9,7 @@
 #include "fusefs/throttle.h"
 #include "lib/base/log.h"
 #include "lib/record/record_wire.h"
+#include "replication/read/part_bytes.h"
 
 #include <stdlib.h>
 

@@ -5,6 +5,7 @@
  */
 #include "replication/keys/part_erase.h"
 #include "replication/keys/part_key_log.h"
+#include "replication/read/part_bytes.h"
 #include "replication/read/part_cursor.h"
 #include "replication/replica/part_replica.h"
 #include "replication/tier/part_tier.h"

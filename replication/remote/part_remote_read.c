@@ -14,6 +14,7 @@
  * While a local reader waits for records or polls the view, one *watch* request for changes of the
  * view is always in flight.
  */
+#include "replication/read/part_bytes.h"
 #include "replication/remote/part_remote_impl.h"
 #include "store/replica/copy.h"
 

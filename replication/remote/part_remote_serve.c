@@ -8,6 +8,7 @@
  * gets -EBUSY, so that the requester neither times out nor considers this replica slow.
  */
 #include "replication/keys/part_key_log.h"
+#include "replication/read/part_bytes.h"
 #include "replication/replica/part_replica.h"
 #include "replication/tier/part_tier.h"
 #include "store/replica/copy.h"

@@ -43,6 +43,7 @@ struct follower {
 	struct part_replica *pr;
 };
 
+struct part_bytes;
 struct claims; /* defined by the controller */
 
 struct log_end {

@@ -8,6 +8,7 @@
 #include "tests/sim/lib/simcluster.h"
 
 #include "daemon/cluster/cluster_impl.h"
+#include "replication/driver.h"
 #include "replication/read/part_cursor.h"
 #include "replication/replica/part_replica.h"
 

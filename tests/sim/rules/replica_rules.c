@@ -2,6 +2,7 @@
 #include "tests/sim/rules/simrules.h"
 
 #include "daemon/core/host.h"
+#include "replication/driver.h"
 #include "replication/replica/part_replica.h"
 #include "store/log/segment.h"
 #include "store/store_impl.h"

@@ -6,6 +6,7 @@
 
 #include "daemon/core/host.h"
 #include "replication/append/part_import.h"
+#include "replication/read/part_bytes.h"
 #include "store/log/plog.h"
 #include "tests/sim/kafka/simsocket.h"
 #include "tests/sim/lib/simdamage.h"

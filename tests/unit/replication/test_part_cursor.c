@@ -1,4 +1,5 @@
 /* Tests a cursor on a partition that another broker hosts. The test plays that broker. */
+#include "replication/driver.h"
 #include "replication/read/part_cursor.h"
 #include "replication/replica/part_replica.h"
 #include "tests/lib/fixtures/store_fixture.h"

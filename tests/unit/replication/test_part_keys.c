@@ -1,5 +1,6 @@
 /* Tests reads, watches and conditional appends by key, on a leader and on a broker without a
  * replica. The test passes the remote reads between the two. */
+#include "replication/driver.h"
 #include "replication/remote/part_remote_impl.h"
 #include "store/log/keys/key_index.h"
 #include "store/replica/sequences.h"

@@ -2,6 +2,7 @@
  * After a kill, logs are recovered a few at a time while the rest are queued. Every request for a
  * log must complete, even if a caller that cannot wait opens queued logs in the meantime.
  */
+#include "replication/driver.h"
 #include "replication/part_impl.h"
 #include "tests/lib/fixtures/store_fixture.h"
 

@@ -3,6 +3,7 @@
  * must not block the appends of the next owner, even if that is the same broker. Also tests
  * the retries after a gap and after a restart.
  */
+#include "replication/driver.h"
 #include "replication/replica/part_replica.h"
 #include "store/replica/sequences.h"
 #include "tests/lib/fixtures/store_fixture.h"

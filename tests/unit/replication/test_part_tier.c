@@ -2,6 +2,7 @@
  * Reads from the bucket. Partition 0 keeps its whole log. Partition 1 has the same records, and has
  * evicted the oldest ones. Every call of part.h must give the same result for both.
  */
+#include "replication/read/part_bytes.h"
 #include "replication/read/part_cursor.h"
 #include "tests/lib/fixtures/tier_fixture.h"
 
