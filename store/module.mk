@@ -4,9 +4,10 @@ PURE += store/log
 store/log_SRC := clean.c cleaner.c copy_mark.c damage.c debt.c index.c marker.c pack.c plog.c \
 	plog_back.c plog_clean.c plog_decode.c plog_find.c plog_open.c plog_owed.c plog_read.c \
 	plog_records.c plog_retain.c plog_scan.c plog_time.c read_cache.c rewrite.c scrub.c \
-	segment.c segment_pack.c segment_sent.c segment_write.c start_mark.c keys/key_build.c \
-	keys/key_file.c keys/key_index.c keys/key_merge.c keys/key_record.c keys/key_run.c \
-	keys/key_sort.c keys/key_table.c keys/key_upkeep.c keys/key_writer.c keys/plog_keys.c
+	segment.c segment_pack.c segment_sent.c segment_write.c staged.c start_mark.c \
+	keys/key_build.c keys/key_file.c keys/key_index.c keys/key_merge.c keys/key_record.c \
+	keys/key_run.c keys/key_sort.c keys/key_table.c keys/key_upkeep.c keys/key_writer.c \
+	keys/plog_keys.c
 store/log_USES := lib/record lib/disk
 store/log_LIBS := -lzstd
 store/log_CHECKS := data_files test_clean test_plog test_plog_compressed test_skips \

@@ -187,6 +187,8 @@ struct part {
 	bool has_unsynced_sequences; /* until sequences_settle() */
 	int64_t sequences_offset;    /* the sequence snapshot is known to be complete up to here */
 	struct list sequences_link;  /* in store->sequences.queue */
+	uint64_t merged_tag;	     /* identifies the senders that were imported last */
+	bool has_deferred_import;    /* until store_prepare_import() succeeds */
 
 	bool cleaning;		/* it is store->clean.part; while raise, the start stays */
 	int64_t clean_base;	/* segments below are to be cleaned */
@@ -804,6 +806,8 @@ MUST_CHECK int space_check_copy(struct store *s);
 
 /* ---- copy.c ---- */
 
+/* Starts the sync in place that an import waits for. Returns -EINPROGRESS. */
+MUST_CHECK int store_defer_import(struct store *s, struct part *part);
 /* Like store_forget_log(), for logs that are not open. Blocking. */
 MUST_CHECK int store_forget_parts(struct store *s, store_part_fn *is_chosen, void *ctx);
 

@@ -128,7 +128,8 @@ static int on_dir_name(void *ctx, const char *name)
 {
 	static const char *const KNOWN[] = { "partition.metadata", "quorum-state",
 					     "quorum-state.new",   "sequences",
-					     "sequences.new",	   "key-times" };
+					     "sequences.new",	   "key-times",
+					     "staged.new" };
 	static const char *const SUFFIXES[] = { ".meta",  ".data",	".data.zst",
 						".index", ".timeindex", ".txnindex" };
 	struct names *n = ctx;

@@ -39,6 +39,8 @@ bool flights_have_room(const struct flights *s)
 {
 	size_t window = MAX((size_t)s->round_trip_us * BYTES_PER_US, (size_t)BYTES_MIN);
 
+	if (count(s) && flights_last(s)->drop == DROP_CERTAIN)
+		return false;
 	if (!count(s) || flights_last(s)->is_patient)
 		return true;
 	/* Forgotten responses may still arrive. Each of their fetches would cause a whole window of
@@ -105,7 +107,8 @@ bool flights_on_fetch(struct flights *s, const struct replica_fetch *f, int64_t 
 		s->progress_end = log_end;
 		return true;
 	}
-	if (count(s) && (f->end != s->from || f->is_full || now_us - s->progress_us >= LOST_US))
+	if (count(s) && (f->end != s->from || f->is_full || at(s, 0)->drop != DROP_NEVER ||
+			 now_us - s->progress_us >= LOST_US))
 		flights_clear(s);
 	return false;
 }

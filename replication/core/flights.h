@@ -22,6 +22,10 @@ struct flight {
 	uint32_t len;
 	int64_t sent_us;
 	bool is_patient; /* the follower acknowledges it only after its sync; see replica_answer */
+	/* The follower may drop it, sync its log and repeat its fetch (store_import_soon()).
+	 * Nothing follows a response that it will certainly drop, because it would drop that too.
+	 */
+	enum { DROP_NEVER, DROP_POSSIBLE, DROP_CERTAIN } drop;
 };
 
 /* Starts zeroed. */

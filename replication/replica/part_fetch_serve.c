@@ -320,9 +320,13 @@ static void await_fetch(struct follower *to)
 	dequeue(to);
 }
 
-static int put_flight(struct part_replica *pr, struct follower *to, const struct replica_answer *a)
+static int put_flight(struct part_replica *pr, unsigned i, const struct replica_answer *a,
+		      bool has_senders)
 {
+	const struct replica_member *m = &pr->r.set.v[i];
+	struct follower *to = &pr->followers[i];
 	struct parts *all = all_of(pr);
+	struct copy_reader reader;
 	struct flight f = { .end = all->exported.next,
 			    .last_epoch = -1,
 			    .len = (uint32_t)all->batches.len,
@@ -330,6 +334,12 @@ static int put_flight(struct part_replica *pr, struct follower *to, const struct
 			    .is_patient = a->is_patient };
 	int r = 0;
 
+	/* The first segments after compacted ones can need a sync too. */
+	if (has_senders || f.len == COPY_HEAD_LEN)
+		f.drop = DROP_CERTAIN;
+	else if ((pr->part->log->config.compact && (!m->in_sync || m->is_marked)) ||
+		 (!copy_reader_init(&reader, all->batches.data, f.len) && reader.is_cleaned))
+		f.drop = DROP_POSSIBLE;
 	/* After an export without batches, the follower's log ends in a gap, which has no epoch. */
 	if (f.len > COPY_HEAD_LEN)
 		r = plog_epoch_before(pr->part->log, f.end, &f.last_epoch);
@@ -339,7 +349,7 @@ static int put_flight(struct part_replica *pr, struct follower *to, const struct
 
 /* len is the length of the response's batches, which are in all->batches. */
 static void on_responded(struct part_replica *pr, unsigned i, const struct replica_answer *a,
-			 size_t len)
+			 size_t len, bool has_senders)
 {
 	struct follower *to = &pr->followers[i];
 
@@ -351,7 +361,8 @@ static void on_responded(struct part_replica *pr, unsigned i, const struct repli
 	if (!flights_last(&to->flights))
 		to->told_ms = all_of(pr)->mono_ms;
 	/* The fetch after a truncation or a restart of the log cannot be predicted. */
-	if (a->is_cut || (a->end < a->start && !a->is_beside) || (len && put_flight(pr, to, a)))
+	if (a->is_cut || (a->end < a->start && !a->is_beside) ||
+	    (len && put_flight(pr, i, a, has_senders)))
 		await_fetch(to);
 	else if (len && may_respond(pr, i))
 		enqueue(pr, i);
@@ -406,8 +417,8 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 	all->events.give(all->events.ctx, pr->part, f.node, a,
 			 with_senders.len ? with_senders.data : all->batches.data,
 			 with_senders.len ?: len);
+	on_responded(pr, i, a, len, with_senders.len);
 	buf_fini(&with_senders);
-	on_responded(pr, i, a, len);
 }
 
 /* Only a fetch that has arrived may raise the high watermark. */

@@ -14,7 +14,6 @@
  */
 #include "replication/replica/part_replica.h"
 
-#include "store/log/copy_mark.h"
 #include "store/replica/copy.h"
 #include "store/replica/dropped.h"
 #include "store/replica/tombstones.h"
@@ -80,7 +79,9 @@ void part_rebuild_step(struct part_replica *pr)
 
 	/* After an error, the next step repeats this. */
 	if (log->copy_mark.epoch && pr->is_current && is_complete_member(pr))
-		(void)!copy_mark_set(log, (struct copy_mark){ .end = log->next_offset });
+		(void)!store_mark_copy(pr->part->topic->all->store, log,
+				       (struct copy_mark){ .end = log->next_offset },
+				       !log->next_offset);
 	for (unsigned i = 0; replica_leads(r) && pr->followers && i < r->set.cnt; i++)
 		if (r->set.v[i].is_live && r->peers[i].end >= 0 && !r->peers[i].is_full)
 			offset = MIN(offset, MAX(r->peers[i].end, pr->followers[i].copied_past));
@@ -98,7 +99,8 @@ int part_rebuild_on_export(struct part_replica *pr, const void *data, size_t len
 	if (reader.from < log->next_offset && pr->is_current && is_complete_member(pr))
 		return 0;
 	return store_mark_copy(pr->part->topic->all->store, log,
-			       (struct copy_mark){ MAX(pr->r.set.epoch, 1), log->copy_mark.end });
+			       (struct copy_mark){ MAX(pr->r.set.epoch, 1), log->copy_mark.end },
+			       reader.from < log->next_offset);
 }
 
 /* A restart or a snapshot can hide any election. Only a direct change from one leader to a member

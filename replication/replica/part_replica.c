@@ -193,7 +193,8 @@ static bool is_ready_to_fetch(struct part_replica *pr)
 {
 	struct plog *log = pr->part->log;
 
-	if (!store_prepare_cut(all_of(pr)->store, log, pr->cut_offset))
+	if (!store_prepare_cut(all_of(pr)->store, log, pr->cut_offset) ||
+	    !store_prepare_import(all_of(pr)->store, log))
 		return false;
 	pr->cut_offset = INT64_MAX;
 	return !part_is_backlogged(pr->part) && part_prefetch_last_epoch(pr);
@@ -321,7 +322,7 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	all_of(pr)->has_unsaved = true;
 	remember_end(pr);
 	part_report_log(pr);
-	return copy_mark_set(log, (struct copy_mark){ 0 });
+	return copy_mark_set(log, (struct copy_mark){ 0 }, true);
 }
 
 /* Empties a compacted log that matches the leader's up to `to`; see part_must_rebuild(). The next
@@ -378,8 +379,8 @@ static int import(struct part_replica *pr, const void *data, size_t senders_len,
 	if (!r && senders_len)
 		r = store_import_sequences(all->store, log, data, senders_len);
 	return r
-		       ?: store_import(all->store, log, all->events.now_ms(all->events.ctx),
-				       batches, len - senders_len, pr->part->topic->internal);
+		       ?: store_import_soon(all->store, log, all->events.now_ms(all->events.ctx),
+					    batches, len - senders_len, pr->part->topic->internal);
 }
 
 /* Returns -EALREADY for a response to an outdated fetch. */
@@ -433,6 +434,12 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 		all->copies.in_bytes += r ? 0 : len;
 		remember_end(pr);
 		part_report_log(pr);
+		/* Once the store has synced the log, the rest is fetched again. */
+		if (r == -EINPROGRESS) {
+			pr->is_far_behind = true;
+			pr->asked_ms = INT64_MIN;
+			return 0;
+		}
 	}
 	pr->is_far_behind = log->next_offset < a->watermark;
 	if (!r && a->watermark >= 0) {

@@ -86,7 +86,7 @@ static int close_active(struct store *s, struct plog *p)
 	if (!r)
 		r = plog_describe(p);
 	if (!r)
-		r = plog_new_segment(p, 0, s->now_ms);
+		r = plog_new_segment(p, 0, s->now_ms, 0);
 	if (r && p->sync_failed)
 		store_fail(s, r, "fsync", p->dir);
 	return r;

@@ -2,6 +2,7 @@
  * Making partitions stable in place, and the checkpoint that says so.
  */
 #include "lib/base/log.h"
+#include "store/log/staged.h"
 #include "store/store_impl.h"
 
 #include <errno.h>
@@ -118,19 +119,48 @@ static bool has_turn(const struct store *s, const struct part *part)
 		       (part->is_sync_large ? large_max : STORE_SYNCS_SMALL);
 }
 
+/* Submits part->req, which is for the staged file if seg is NULL. The result is sync_walk()'s. */
+static bool sync_submit(struct store *s, struct part *part, struct segment *seg)
+{
+	int err;
+
+	part->req.is_awaited = part->fsync == F_PLACE;
+	part->req.is_paced = !part->req.is_awaited && s->background && !ring_is_urgent(s);
+	/* This writes the spooled bytes, which can need new blocks on a copy-on-write disk. */
+	err = store_submit(s, &part->req, part);
+	if (err == -EAGAIN || disk_is_full(err))
+		return false;
+	if (err) {
+		store_fail(s, err, "sync", part->plog->dir);
+		return true;
+	}
+	if (seg)
+		segment_ref(seg);
+	part->sync_seg = seg;
+	s->sync_req_cnt[part->is_sync_large]++;
+	return true;
+}
+
 /* Submits the next request of the walk. False: not now; the disk has no room for it, or there is no
  * descriptor, and nothing has failed. */
 static bool sync_walk(struct store *s, struct part *part)
 {
 	struct segment *seg = sync_next_segment(part);
-	int data, meta, err;
+	int data, meta;
 
-	if (!seg || part->deleted) {
+	if (part->deleted || (!seg && !staged_needs_sync(part->plog))) {
 		sync_done(s, part);
 		return true;
 	}
 	if (!has_turn(s, part))
 		return false;
+	if (!seg) {
+		part->req = (struct disk_req){ .op = DISK_OP_SYNC_SEGMENT,
+					       .fd = part->plog->staged.fd,
+					       .fd2 = part->plog->staged.fd,
+					       .dir = part->plog->dir };
+		return sync_submit(s, part, NULL);
+	}
 	data = segment_fd(seg, SEGMENT_DATA);
 	meta = data < 0 ? data : segment_fd(seg, SEGMENT_META);
 	if (describes_later(meta))
@@ -147,20 +177,7 @@ static bool sync_walk(struct store *s, struct part *part)
 		part->req.dir = part->plog->dir;
 		part->req.dir2 = ".";
 	}
-	part->req.is_awaited = part->fsync == F_PLACE;
-	part->req.is_paced = !part->req.is_awaited && s->background && !ring_is_urgent(s);
-	/* This writes the spooled bytes, which can need new blocks on a copy-on-write disk. */
-	err = store_submit(s, &part->req, part);
-	if (err == -EAGAIN || disk_is_full(err))
-		return false;
-	if (err) {
-		store_fail(s, err, "sync", part->plog->dir);
-		return true;
-	}
-	segment_ref(seg);
-	part->sync_seg = seg;
-	s->sync_req_cnt[part->is_sync_large]++;
-	return true;
+	return sync_submit(s, part, seg);
 }
 
 void sync_pump(struct store *s)
@@ -236,12 +253,15 @@ void sync_on_disk(struct store *s, struct part *part)
 		segment_unref(seg);
 		return;
 	}
-	if (part->req.res >= 0)
+	if (!seg)
+		staged_close(part->plog);
+	if (seg && part->req.res >= 0)
 		segment_set_synced(seg, part->sync_seq);
 	/* If segment_renew() has replaced the file meanwhile, the new name is not durable yet. */
-	if (part->req.res >= 0 && part->req.fd2 == seg->meta_fd)
+	if (seg && part->req.res >= 0 && part->req.fd2 == seg->meta_fd)
 		segment_set_head_synced(seg);
-	part->sync_base = seg->base_offset;
+	if (seg)
+		part->sync_base = seg->base_offset;
 	segment_unref(seg);
 	if (!sync_walk(s, part))
 		list_put(&s->sync_queue, &part->sync_link);

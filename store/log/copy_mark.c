@@ -1,6 +1,7 @@
 #include "store/log/copy_mark.h"
 
 #include "store/log/segment.h"
+#include "store/log/staged.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -36,13 +37,15 @@ static void path_of(const struct plog *p, struct copy_mark m, char ret[SEGMENT_P
 	snprintf(ret, SEGMENT_PATH_MAX, "%s/" NAME_FORMAT, p->dir, m.epoch, m.end);
 }
 
-int copy_mark_set(struct plog *p, struct copy_mark m)
+int copy_mark_set(struct plog *p, struct copy_mark m, bool syncs)
 {
 	char from[SEGMENT_PATH_MAX], to[SEGMENT_PATH_MAX];
 	int fd, r = -ENOENT;
 
 	if (m.epoch == p->copy_mark.epoch && m.end == p->copy_mark.end)
 		return 0;
+	if (!syncs && staged_needs_sync(p))
+		return -EINPROGRESS;
 	path_of(p, p->copy_mark, from);
 	path_of(p, m, to);
 	if (has_file(p->copy_mark))
@@ -52,7 +55,7 @@ int copy_mark_set(struct plog *p, struct copy_mark m)
 			    ? disk_open(p->disk, to, DISK_CREATE, &fd) ?: disk_close(p->disk, fd)
 			    : 0;
 	if (!r)
-		r = disk_sync_dir(p->disk, p->dir);
+		r = syncs ? disk_sync_dir(p->disk, p->dir) : staged_sync_name(p, to);
 	if (!r)
 		p->copy_mark = m;
 	return r;

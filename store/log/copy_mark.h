@@ -12,7 +12,9 @@
 
 /* Returns false, and leaves *ret unchanged, if this is the name of another file. */
 bool copy_mark_parse(const char *name, struct copy_mark *ret);
-/* Replaces the log's mark atomically and durably. Fails with a disk error. Blocking. */
-MUST_CHECK int copy_mark_set(struct plog *p, struct copy_mark m);
+/* Replaces the log's mark atomically and durably, or fails with a disk error. Without `syncs`, the
+ * mark must not be all zeros, and the next sync in place makes it durable (staged.h). The call then
+ * fails with -EINPROGRESS while another file waits for that sync. */
+MUST_CHECK int copy_mark_set(struct plog *p, struct copy_mark m, bool syncs);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "store/log/marker.h"
 #include "store/log/plog_impl.h"
+#include "store/log/staged.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -37,6 +38,7 @@ void plog_init(struct plog *p, struct disk *d, struct debt_table *debts, const c
 		.last_epoch_end = -1,
 		.exported = { { .offset = -1 }, { .offset = -1 } },
 		.debt_idx = -1,
+		.staged = { .fd = -1 },
 		.leftover_base = -1,
 		.synced = { .segment_base = -1, .max_ts_ms = -1 },
 	};
@@ -51,6 +53,7 @@ void plog_fini(struct plog *p)
 	if (!p)
 		return;
 	plog_keys_detach(p);
+	staged_close(p);
 	for (uint32_t i = 0; i < p->seg_cnt; i++) {
 		PRE(p->segs[i]->refs == 1);
 		segment_unref(p->segs[i]);
@@ -252,8 +255,18 @@ static void give_room_back(struct segment *seg)
 /*
  * What is missing behind a cleaned segment counts as cleaned away. So one that is written to, which
  * only a copy has (copy.h), is stable before another one begins, and the begin of that one before
- * a third. Blocking.
+ * a third.
  */
+bool plog_must_settle(const struct plog *p)
+{
+	const struct segment *seg = plog_active(p);
+
+	if (seg && seg->generation)
+		return seg->write_seq != seg->synced_seq || !seg->head_synced;
+	return p->seg_cnt > 1 && p->segs[p->seg_cnt - 2]->generation && !seg->head_synced;
+}
+
+/* Blocking. */
 static int settle_cleaned(struct plog *p, struct segment *seg)
 {
 	int data = segment_fd(seg, SEGMENT_DATA);
@@ -280,8 +293,6 @@ static int create_segment(struct plog *p, struct segment *seg, int64_t created_m
 
 	if (!r && old && old->generation) {
 		r = marker_create(seg);
-		if (!r)
-			r = settle_cleaned(p, seg);
 		if (r) {
 			segment_close(seg, true);
 			seg->leftover = marker_remove(seg) || segment_unlink(seg);
@@ -305,17 +316,18 @@ static uint32_t source_mark(struct plog *p)
 	return (uint32_t)epoch + 1;
 }
 
-int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms)
+int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms, unsigned flags)
 {
-	const bool has_batches = generation && p->config.sets_has_batches;
+	const bool has_batches = flags & NEW_FOR_BATCHES && p->config.sets_has_batches;
+	const bool syncs = !(flags & NEW_NO_SYNC);
 	struct segment *old = plog_active(p), *seg;
 	int r = segs_reserve(p);
 
-	if (!r && old && old->generation && old->write_seq != old->synced_seq)
-		r = settle_cleaned(p, old);
+	if (!r && plog_must_settle(p) && (old->generation || old->base_offset < p->next_offset))
+		r = syncs ? settle_cleaned(p, old) : -EINPROGRESS;
 	/* It has no record. */
 	if (!r && old && old->base_offset == p->next_offset) {
-		r = segment_renew(old, generation, created_ms, has_batches);
+		r = segment_renew(old, generation, created_ms, has_batches, syncs);
 		p->tail_missing &= r != 0;
 		return r;
 	}
@@ -358,7 +370,7 @@ int plog_roll(struct plog *p, int64_t now_ms)
 	if (!r)
 		r = plog_describe(p);
 	if (!r)
-		r = plog_new_segment(p, 0, now_ms);
+		r = plog_new_segment(p, 0, now_ms, 0);
 	if (!r && seg->data_ahead)
 		give_room_back(seg);
 	return r;
@@ -384,13 +396,13 @@ int plog_prepare(struct plog *p, int64_t now_ms, const struct batch_head *h)
 	if (r)
 		return r;
 	if (!p->seg_cnt) {
-		r = plog_new_segment(p, 0, now_ms);
+		r = plog_new_segment(p, 0, now_ms, 0);
 	} else {
 		r = segment_load(plog_active(p));
 		if (!r && !ends_with_log(p, plog_active(p)))
 			measure_compressed(p, plog_active(p));
 		if (!r && roll_is_due(p, now_ms, h))
-			r = plog_new_segment(p, 0, now_ms);
+			r = plog_new_segment(p, 0, now_ms, 0);
 	}
 	if (r)
 		return r;

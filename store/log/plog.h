@@ -106,6 +106,13 @@ struct copy_mark {
 	int64_t end;
 };
 
+/* See staged.h. */
+struct staged {
+	uint64_t tag;  /* of the staged file, or 0 */
+	uint64_t seed; /* if that file is a segment's header */
+	int fd;	       /* the file that waits for a sync, or -1 */
+};
+
 /* Where a batch begins, or would. */
 struct plog_place {
 	int64_t offset;
@@ -214,6 +221,7 @@ struct plog {
 	int64_t sent_end, visible_end;
 	struct copy_mark copy_mark;
 	struct start_mark start_mark;
+	struct staged staged;
 	struct plog_keys keys;
 	/* The index has seen a key that belongs in another partition. STORE_KEYS_READY follows. */
 	bool has_misplaced_key;

@@ -138,8 +138,15 @@ MUST_CHECK int plog_append_batch(struct plog *p, int64_t now_ms, struct batch_he
 int plog_undone(struct plog *p, int err);
 /* What both files of a segment may have together. */
 uint64_t plog_segment_max(const struct plog *p);
+/* Whether the active segment must be synced before another one may follow it. */
+bool plog_must_settle(const struct plog *p);
+enum {
+	NEW_FOR_BATCHES = 1, /* compacted batches follow at once */
+	NEW_NO_SYNC = 2,     /* instead of a sync, return -EINPROGRESS as plog_import() does */
+};
 /* Begins a segment at the end of the log. created_ms: see docs/internals/disk-format.md. */
-MUST_CHECK int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms);
+MUST_CHECK int plog_new_segment(struct plog *p, uint32_t generation, int64_t created_ms,
+				unsigned flags);
 
 /* The segment that holds offset, or would: the last whose base is not beyond it. seg_cnt > 0. */
 uint32_t plog_seg_of_offset(const struct plog *p, int64_t offset);

@@ -1,6 +1,7 @@
 #include "store/log/segment.h"
 
 #include "store/log/plog_impl.h"
+#include "store/log/staged.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -436,9 +437,54 @@ int segment_create(struct segment *seg, uint64_t base_pos, int64_t prev_max_ts_m
 	return 0;
 }
 
-int segment_renew(struct segment *seg, uint32_t generation, int64_t created_ms, bool has_batches)
+static int replace_head(struct segment *seg, struct segment_head *h, struct buf *b, int *ret_fd)
 {
 	struct disk *d = seg->plog->disk;
+	char path[SEGMENT_PATH_MAX], tmp[SEGMENT_PATH_MAX + 4];
+	int fd = -1, r = make_head(seg, h, b);
+
+	segment_path(seg, SEGMENT_META, path);
+	snprintf(tmp, sizeof(tmp), "%s.new", path);
+	if (!r)
+		r = disk_open(d, tmp, DISK_CREATE, &fd);
+	if (!r)
+		r = disk_truncate(d, fd, 0);
+	if (!r)
+		r = disk_write(d, fd, b->data, b->len, 0);
+	if (!r)
+		r = disk_fsync(d, fd);
+	if (!r)
+		r = disk_rename(d, tmp, path);
+	/* What stays behind means nothing, and is written over the next time. */
+	if (r)
+		close_fd(seg, &fd);
+	*ret_fd = fd;
+	return r;
+}
+
+static int stage_head(struct segment *seg, struct segment_head *h, struct buf *b, int *ret_fd)
+{
+	/* The old seed identifies the segment, and with it the header's other fields. */
+	const int64_t inputs[] = { seg->base_offset, h->generation, h->created_ms, h->has_batches };
+	const uint64_t tag = hash_xxh3_seed(inputs, sizeof(inputs), seg->seed);
+	struct plog *p = seg->plog;
+	char path[SEGMENT_PATH_MAX];
+	int r = make_head(seg, h, b);
+
+	if (r)
+		return r;
+	if (!staged_is_ready(p, tag)) {
+		p->staged.seed = h->seed;
+		return staged_write(p, tag, b);
+	}
+	h->seed = p->staged.seed;
+	segment_path(seg, SEGMENT_META, path);
+	return staged_commit(p, path, ret_fd);
+}
+
+int segment_renew(struct segment *seg, uint32_t generation, int64_t created_ms, bool has_batches,
+		  bool syncs)
+{
 	struct segment_head h = {
 		.generation = generation,
 		.base_pos = seg->base_pos,
@@ -446,31 +492,14 @@ int segment_renew(struct segment *seg, uint32_t generation, int64_t created_ms, 
 		.created_ms = created_ms,
 		.has_batches = has_batches,
 	};
-	char path[SEGMENT_PATH_MAX], tmp[SEGMENT_PATH_MAX + 4];
-	struct buf b;
+	struct buf b = { 0 };
 	int fd = -1, r;
 
 	PRE(seg->loaded && !seg->data_len && seg->meta_len == FORMAT_HEAD_LEN);
-	segment_path(seg, SEGMENT_META, path);
-	snprintf(tmp, sizeof(tmp), "%s.new", path);
-	buf_init(&b);
-	r = make_head(seg, &h, &b);
-	if (!r)
-		r = disk_open(d, tmp, DISK_CREATE, &fd);
-	if (!r)
-		r = disk_truncate(d, fd, 0);
-	if (!r)
-		r = disk_write(d, fd, b.data, b.len, 0);
-	if (!r)
-		r = disk_fsync(d, fd);
-	if (!r)
-		r = disk_rename(d, tmp, path);
+	r = (syncs ? replace_head : stage_head)(seg, &h, &b, &fd);
 	buf_fini(&b);
-	if (r) {
-		/* What stays behind means nothing, and is written over the next time. */
-		close_fd(seg, &fd);
+	if (r)
 		return r;
-	}
 	close_fd(seg, &seg->meta_fd);
 	seg->meta_fd = fd;
 	seg->bad_head = false;

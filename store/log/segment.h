@@ -168,9 +168,9 @@ MUST_CHECK int segment_unpack(struct segment *seg, uint64_t len);
 MUST_CHECK int segment_create(struct segment *seg, uint64_t base_pos, int64_t prev_max_ts_ms,
 			      int64_t created_ms);
 /* One without records becomes one of another generation, or time of creation. A stop leaves it as
- * it was, or as it is to be. Blocking. */
+ * it was, or as it is to be. Without `syncs`, it returns -EINPROGRESS as staged.h describes. */
 MUST_CHECK int segment_renew(struct segment *seg, uint32_t generation, int64_t created_ms,
-			     bool has_batches);
+			     bool has_batches, bool syncs);
 /* Unlinks the files, .data before .meta; what is missing already is no error. */
 MUST_CHECK int segment_unlink(struct segment *seg);
 /* Unlinks the index files alone. */

@@ -10,6 +10,7 @@
  */
 #include "lib/base/log.h"
 #include "store/log/plog_impl.h"
+#include "store/log/staged.h"
 #include "store/replica/copy.h"
 #include "store/store_impl.h"
 
@@ -44,7 +45,7 @@ struct opening {
 
 int store_plog_settle(struct disk *d, struct plog *p)
 {
-	bool has_new = false;
+	bool has_new = staged_needs_sync(p);
 
 	for (uint32_t i = p->seg_cnt; i-- > 0;) {
 		struct segment *seg = p->segs[i];

@@ -20,6 +20,7 @@
 
 #include "lib/base/log.h"
 #include "store/log/copy_mark.h"
+#include "store/log/staged.h"
 #include "store/log/start_mark.h"
 #include "store/store_impl.h"
 
@@ -31,8 +32,28 @@ int store_export(struct store *s, struct plog *p, int64_t offset, size_t max_byt
 	return s->failed ? -EIO : plog_export(p, offset, max_bytes, b, ret_next);
 }
 
-int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *data, size_t len,
-		 bool is_internal)
+int store_defer_import(struct store *s, struct part *part)
+{
+	part->has_deferred_import = true;
+	sync_begin(s, part);
+	return -EINPROGRESS;
+}
+
+bool store_prepare_import(struct store *s, struct plog *p)
+{
+	struct part *part = store_part_of(p);
+
+	if (!part->has_deferred_import)
+		return true;
+	sequences_job_cancel(s, part);
+	part->has_deferred_import =
+		part->syncing || !list_is_empty(&part->sync_link) || sequences_job_has(s, part);
+	s->cuts.has_waiters |= part->has_deferred_import;
+	return !part->has_deferred_import;
+}
+
+static int import(struct store *s, struct plog *p, int64_t now_ms, const void *data, size_t len,
+		  bool is_internal, bool syncs)
 {
 	int64_t old_end = p->next_offset;
 	int err = s->failed ? -EIO : 0;
@@ -44,11 +65,13 @@ int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *da
 	if (!err)
 		err = store_part_make(s, p);
 	if (!err)
-		err = plog_import(p, now_ms, data, len);
+		err = plog_import(p, now_ms, data, len, syncs);
 	if (err && p->sync_failed)
 		store_fail(s, err, "fsync", p->dir);
 	if (p->next_offset != old_end)
 		store_appended(s, p, len);
+	if (err == -EINPROGRESS)
+		return store_defer_import(s, store_part_of(p));
 	/* Sync compacted data early, because the next segment has to wait until it is durable. */
 	if (p->next_offset != old_end && p->segs[p->seg_cnt - 1]->generation &&
 	    store_part_of(p)->unsynced_bytes > STORE_CLEANED_BYTES)
@@ -56,9 +79,25 @@ int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *da
 	return err;
 }
 
-int store_mark_copy(struct store *s, struct plog *p, struct copy_mark m)
+int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *data, size_t len,
+		 bool is_internal)
 {
-	return store_part_make(s, p) ?: copy_mark_set(p, m);
+	return import(s, p, now_ms, data, len, is_internal, true);
+}
+
+int store_import_soon(struct store *s, struct plog *p, int64_t now_ms, const void *data, size_t len,
+		      bool is_internal)
+{
+	return import(s, p, now_ms, data, len, is_internal, false);
+}
+
+int store_mark_copy(struct store *s, struct plog *p, struct copy_mark m, bool syncs)
+{
+	const int err = store_part_make(s, p) ?: copy_mark_set(p, m, syncs);
+
+	if (!err && staged_needs_sync(p))
+		sync_begin(s, store_part_of(p));
+	return err;
 }
 
 /* Whether no request in flight concerns this log, apart from compaction. */
@@ -259,6 +298,7 @@ static int truncate_at(struct store *s, struct part *part, const struct plog_poi
 
 	if (part->sequences_offset > next)
 		part->sequences_offset = 0;
+	part->merged_tag = part->plog->staged.tag = 0;
 	if (!err)
 		err = forget_end(s, part, at);
 	return err ? err : plog_truncate(part->plog, at, !part->has_unsynced_cut);
@@ -613,7 +653,7 @@ bool store_prepare_cut(struct store *s, struct plog *p, int64_t offset)
 int store_cut_soon(struct store *s, struct plog *p, int64_t offset)
 {
 	struct part *part = store_part_of(p);
-	bool nowait = s->disk->nowait;
+	bool nowait = s->disk->nowait, in_order = false;
 	struct plog_point at;
 	int err;
 
@@ -621,13 +661,15 @@ int store_cut_soon(struct store *s, struct plog *p, int64_t offset)
 	err = release_end(s, part, offset, &at);
 	if (err == -EINPROGRESS)
 		return err;
-	if (err || at.segment_base != p->segs[p->seg_cnt - 1]->base_offset)
-		return store_cut(s, p, offset, &offset);
-	kept_set_cut(s, part, true);
 	s->disk->nowait = false;
-	err = truncate_to(s, part, &at);
+	if (err || plog_truncates_in_order(p, &at, &in_order) || in_order) {
+		err = store_cut(s, p, offset, &offset);
+	} else {
+		kept_set_cut(s, part, true);
+		err = truncate_to(s, part, &at);
+	}
 	s->disk->nowait = nowait;
-	if (!err)
+	if (!err && part->has_unsynced_cut && !part->syncing)
 		sync_begin(s, part);
 	return err;
 }

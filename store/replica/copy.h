@@ -43,8 +43,12 @@ MUST_CHECK int plog_export_gap(struct plog *p, int64_t offset, struct buf *b, in
  * Validates an export and appends its batches. Fails without appending anything with -EBADMSG if
  * the export is corrupt, or -ERANGE if it does not start at the end of this log. It can also fail
  * like any append. Some batches may then have been appended, and next_offset shows the progress.
+ *
+ * Compacted batches need syncs between their segments. Without `syncs`, the import stops at such a
+ * point with -EINPROGRESS, and can continue after the log has been synced in place.
  */
-MUST_CHECK int plog_import(struct plog *p, int64_t now_ms, const void *data, size_t len);
+MUST_CHECK int plog_import(struct plog *p, int64_t now_ms, const void *data, size_t len,
+			   bool syncs);
 
 /* Iterates over the batches of an export without a log. It borrows the export. */
 struct copy_reader {
@@ -100,9 +104,12 @@ MUST_CHECK int plog_find_intact_end(struct plog *p, int32_t epoch, int64_t offse
  * journal. After an error the log must not be used, and the next startup finds it fully, partly or
  * not truncated. Blocking.
  *
- * Without `syncs`, `at` must be in the last segment. The next append syncs it if nothing else has.
+ * Without `syncs`, a segment must remain, and the order of the removals must not matter. The next
+ * append syncs the truncation if nothing else has.
  */
 MUST_CHECK int plog_truncate(struct plog *p, const struct plog_point *at, bool syncs);
+/* Finds out whether that truncation must make each removal of a segment durable before the next. */
+MUST_CHECK int plog_truncates_in_order(struct plog *p, const struct plog_point *at, bool *ret);
 
 /* Overwrites the corrupt values of the batch at `offset` with those of the first batch in an
  * export. Fails with -EBADMSG if the export is corrupt, -ERANGE if the two batches differ or the
@@ -119,10 +126,17 @@ MUST_CHECK int store_export(struct store *s, struct plog *p, int64_t offset, siz
  */
 MUST_CHECK int store_import(struct store *s, struct plog *p, int64_t now_ms, const void *data,
 			    size_t len, bool is_internal);
+/* The same without a sync on this thread. After -EINPROGRESS, wait until store_prepare_import()
+ * succeeds, and import again from the end of the log. */
+MUST_CHECK int store_import_soon(struct store *s, struct plog *p, int64_t now_ms, const void *data,
+				 size_t len, bool is_internal);
+/* Returns false while an import waits for the disk. Call it again after STORE_DRAINED or a tick. */
+bool store_prepare_import(struct store *s, struct plog *p);
 /* Calls store_settle_log() for the topic's open logs that have unsynced records. Blocking. */
 MUST_CHECK int store_settle_topic(struct store *s, const uint8_t topic_id[16]);
-/* Calls copy_mark_set(), after creating the directory of a log that has none yet. Blocking. */
-MUST_CHECK int store_mark_copy(struct store *s, struct plog *p, struct copy_mark m);
+/* Calls copy_mark_set(), after creating the directory of a log that has none yet. Without
+ * `syncs`, the mark becomes durable in the background, and store_import_soon() waits for that. */
+MUST_CHECK int store_mark_copy(struct store *s, struct plog *p, struct copy_mark m, bool syncs);
 
 /*
  * Truncates the log at `offset`, or at the start of the batch that contains it. *ret_end is the new
@@ -143,7 +157,7 @@ bool store_prepare_cut(struct store *s, struct plog *p, int64_t offset);
 /*
  * Like store_cut(), but returns -EINPROGRESS until store_prepare_cut() is done. The truncation
  * becomes durable in the background, and always before the next append. It still blocks if it
- * removes a segment or interrupts a compaction.
+ * removes compacted segments or interrupts a compaction.
  */
 MUST_CHECK int store_cut_soon(struct store *s, struct plog *p, int64_t offset);
 /* Like store_cut(), at the point of plog_find_intact_end(). */

@@ -87,7 +87,7 @@ static int copy_slice(struct store *s, struct plog *p, struct plog *to)
 	int r = plog_export(p, to->next_offset, SLICE_BYTES, &batches, &next);
 
 	r = r ?: store_check_room(s, batches.len);
-	r = r ?: plog_import(to, s->now_ms, batches.data, batches.len);
+	r = r ?: plog_import(to, s->now_ms, batches.data, batches.len, true);
 	buf_fini(&batches);
 	return r ?: store_plog_settle(s->disk, to);
 }

@@ -2,6 +2,7 @@
  * Exports and imports batches for replication. copy.h describes the format.
  */
 #include "store/log/plog_impl.h"
+#include "store/log/staged.h"
 #include "store/replica/copy.h"
 
 #include <errno.h>
@@ -362,11 +363,12 @@ struct copy_in {
 	struct copy_head head;
 	const uint8_t *descs, *values; /* borrowed */
 	size_t values_len;
+	unsigned flags; /* 0 or NEW_NO_SYNC */
 };
 
 static int get_head(const uint8_t *p, size_t len, struct copy_in *ret)
 {
-	struct copy_in in;
+	struct copy_in in = { 0 };
 
 	if (len < COPY_HEAD_LEN ||
 	    le32_load(p + 4) != (uint32_t)hash_xxh3(p + 8, COPY_HEAD_LEN - 8))
@@ -452,15 +454,18 @@ static bool fits(const struct plog *p, const struct batch_head *h, uint64_t run_
 							run_expanded_len + format_expanded_len(h)));
 }
 
-static bool accepts_compacted(const struct plog *p, const struct segment *seg, int64_t cleaned_ms)
+/* An empty segment is accepted for a gap, so that a repeated import does not renew it again. */
+static bool accepts_compacted(const struct plog *p, const struct segment *seg,
+			      const struct copy_head *h)
 {
 	return seg && !p->tail_missing && !seg->bad_head && !seg->is_packed && seg->generation &&
-	       seg->created_ms == cleaned_ms && seg->meta_len > FORMAT_HEAD_LEN;
+	       seg->created_ms == h->cleaned_ms &&
+	       (seg->meta_len > FORMAT_HEAD_LEN || !h->descs_len);
 }
 
 /* Starts a segment after a gap. The current active segment must be a compacted one. */
 static int new_segment_after_gap(struct plog *p, int64_t offset, uint64_t pos, uint32_t generation,
-				 int64_t created_ms)
+				 int64_t created_ms, unsigned flags)
 {
 	struct segment *old = plog_active(p);
 	int64_t old_offset = p->next_offset;
@@ -469,12 +474,12 @@ static int new_segment_after_gap(struct plog *p, int64_t offset, uint64_t pos, u
 
 	PRE(old->generation);
 	if (old->has_batches && old->meta_len == FORMAT_HEAD_LEN)
-		r = segment_renew(old, old->generation, old->created_ms, false);
+		r = segment_renew(old, old->generation, old->created_ms, false, true);
 	if (r)
 		return r;
 	p->next_offset = offset;
 	p->end_pos = pos;
-	r = plog_new_segment(p, generation, created_ms);
+	r = plog_new_segment(p, generation, created_ms, flags);
 	if (r) {
 		p->next_offset = old_offset;
 		p->end_pos = old_pos;
@@ -482,8 +487,8 @@ static int new_segment_after_gap(struct plog *p, int64_t offset, uint64_t pos, u
 	return r;
 }
 
-/* Ensures that the active segment accepts batches that were compacted at cleaned_ms. */
-static int prepare_compacted(struct plog *p, int64_t cleaned_ms)
+/* Ensures that the active segment accepts this export of a compacted segment. */
+static int prepare_compacted(struct plog *p, const struct copy_in *in)
 {
 	struct segment *seg = plog_active(p);
 	int r = plog_finish_undo(p);
@@ -492,8 +497,9 @@ static int prepare_compacted(struct plog *p, int64_t cleaned_ms)
 		r = plog_describe(p);
 	if (!r && seg)
 		r = segment_load(seg);
-	if (!r && !accepts_compacted(p, seg, cleaned_ms))
-		r = plog_new_segment(p, 1, cleaned_ms);
+	if (!r && !accepts_compacted(p, seg, &in->head))
+		r = plog_new_segment(p, 1, in->head.cleaned_ms,
+				     in->flags | (in->head.descs_len ? NEW_FOR_BATCHES : 0));
 	return r;
 }
 
@@ -550,12 +556,19 @@ static int import_run(struct plog *p, int64_t now_ms, const struct copy_in *in, 
 	int r = format_get_batch(descs + *at, in->head.descs_len - *at, 0, &h);
 
 	ASSERT(!r);
-	if (in->head.cleaned_ms == COPY_WHOLE)
-		r = plog_prepare(p, now_ms, &h);
+	if (in->head.cleaned_ms != COPY_WHOLE)
+		r = prepare_compacted(p, in);
+	else if (in->flags && plog_must_settle(p) &&
+		 (plog_active(p)->generation || !fits(p, &h, 0, 0)))
+		r = -EINPROGRESS;
 	else
-		r = prepare_compacted(p, in->head.cleaned_ms);
+		r = plog_prepare(p, now_ms, &h);
+	/* A repeated import could not get past a segment that stays empty, so that blocks. */
 	if (!r && !fits(p, &h, 0, 0))
-		r = new_segment_after_gap(p, h.base_offset, h.plain_pos, 1, in->head.cleaned_ms);
+		r = new_segment_after_gap(
+			p, h.base_offset, h.plain_pos, 1, in->head.cleaned_ms,
+			NEW_FOR_BATCHES |
+				(plog_active(p)->meta_len > FORMAT_HEAD_LEN ? in->flags : 0));
 	if (r)
 		return r;
 	seg = plog_active(p);
@@ -579,26 +592,32 @@ static int import_run(struct plog *p, int64_t now_ms, const struct copy_in *in, 
 
 /* Imports an export that has no batches, only the offset and position at which the log
  * continues. */
-static int import_gap(struct plog *p, int64_t now_ms, const struct copy_head *h)
+static int import_gap(struct plog *p, int64_t now_ms, const struct copy_in *in)
 {
-	int r = prepare_compacted(p, h->cleaned_ms);
+	int r = prepare_compacted(p, in);
 
-	return r ? r : new_segment_after_gap(p, h->next, h->next_pos, 0, now_ms);
+	return r
+		       ?: new_segment_after_gap(p, in->head.next, in->head.next_pos, 0, now_ms,
+						in->flags);
 }
 
-int plog_import(struct plog *p, int64_t now_ms, const void *data, size_t len)
+int plog_import(struct plog *p, int64_t now_ms, const void *data, size_t len, bool syncs)
 {
 	WORK_ON_LOG(p);
 	size_t at = 0, values_at = 0;
 	struct copy_in in;
 	int r = get_head(data, len, &in);
 
+	in.flags = syncs ? 0 : NEW_NO_SYNC;
 	if (!r)
 		r = check(p, &in);
+	/* The records depend on a copy mark that is not durable yet. */
+	if (!r && !syncs && in.head.cleaned_ms != COPY_WHOLE && staged_needs_sync(p))
+		r = -EINPROGRESS;
 	if (!r && !plog_cache(p))
 		r = -ENOMEM;
 	if (!r && !in.head.descs_len)
-		r = import_gap(p, now_ms, &in.head);
+		r = import_gap(p, now_ms, &in);
 	while (!r && at < in.head.descs_len)
 		r = import_run(p, now_ms, &in, &at, &values_at);
 	// NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): work_end() resets it.

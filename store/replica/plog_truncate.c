@@ -118,12 +118,18 @@ int plog_find_intact_end(struct plog *p, int32_t epoch, int64_t offset, struct p
 	return r;
 }
 
-/* Whether any segment from idx - 1 onward is compacted. If so, recovery would mistake a missing
- * segment for a compaction gap. */
-static int has_cleaned(struct plog *p, uint32_t idx, bool *ret)
+static uint32_t remaining_cnt(const struct plog *p, const struct plog_point *at)
 {
+	return at->segment_base < 0 ? 0 : plog_seg_of_offset(p, at->segment_base) + 1;
+}
+
+/* After a compacted segment, recovery would mistake a missing segment for a gap. */
+int plog_truncates_in_order(struct plog *p, const struct plog_point *at, bool *ret)
+{
+	const uint32_t keep = remaining_cnt(p, at);
+
 	*ret = false;
-	for (idx -= idx > 0; idx < p->seg_cnt; idx++) {
+	for (uint32_t idx = keep - (keep > 0); keep < p->seg_cnt && idx < p->seg_cnt; idx++) {
 		int r = segment_load(p->segs[idx]);
 
 		if (r)
@@ -220,13 +226,13 @@ static void forget_batches(struct plog *p, const struct segment *seg)
 
 int plog_truncate(struct plog *p, const struct plog_point *at, bool syncs)
 {
-	uint32_t keep = at->segment_base < 0 ? 0 : plog_seg_of_offset(p, at->segment_base) + 1;
+	uint32_t keep = remaining_cnt(p, at);
 	struct segment *last = keep ? p->segs[keep - 1] : NULL;
-	bool in_order = false, has_more = p->seg_cnt > keep;
-	int r = has_more ? has_cleaned(p, keep ? keep - 1 : 0, &in_order) : 0;
+	bool in_order, has_more = p->seg_cnt > keep;
+	int r = plog_truncates_in_order(p, at, &in_order);
 
 	PRE(!plog_owes(p) && !p->undo_owed && p->leftover_base < 0);
-	PRE(syncs || !has_more);
+	PRE(syncs || (last && !in_order));
 	PRE(!last || last->base_offset == at->segment_base);
 	/* Open the files first, so that a failure happens before anything has changed. */
 	if (!r && last) {
@@ -244,10 +250,13 @@ int plog_truncate(struct plog *p, const struct plog_point *at, bool syncs)
 	if (!r && last)
 		r = truncate_last(p, at, syncs);
 	/* Deleted indexes need no sync. Recovery does not trust one that reappears. */
-	if (!r && has_more)
+	if (!r && has_more && syncs)
 		r = disk_sync_dir(p->disk, p->dir);
 	if (r)
 		return r;
+	/* The segment's next sync then includes the directory. */
+	if (has_more && !syncs)
+		last->head_synced = false;
 	if (last) {
 		forget_batches(p, last);
 		segment_index_drop(last);

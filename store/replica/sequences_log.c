@@ -3,6 +3,7 @@
 #include "lib/base/log.h"
 #include "store/log/clean.h"
 #include "store/log/plog_impl.h"
+#include "store/log/staged.h"
 #include "store/replica/copy.h"
 #include "store/store_impl.h"
 
@@ -343,38 +344,68 @@ static int take_snapshot_over(struct store *s, struct plog *p)
 	return store_wait(s, has_no_job, store_part_of(p));
 }
 
-static int merge_snapshot(struct store *s, struct plog *p, const struct sequences *other)
+/* Stages a snapshot that has the senders of this log and the leader's. */
+static int stage_merged(struct store *s, struct plog *p, const void *data, size_t len, uint64_t tag)
 {
-	struct sequences t = { 0 };
-	int r = take_snapshot_over(s, p);
-
-	/* The whole log is committed, because the leader has compacted what follows it. */
-	if (!r)
-		r = store_settle_log(s, p);
-	if (!r)
-		r = read_snapshot(s, p, &t);
-	if (!r)
-		r = sequences_replay(s, p, p->next_offset, INT64_MAX, &t);
-	if (!r)
-		r = sequences_merge(&t, other);
-	if (!r)
-		r = write_snapshot(s, p, &t);
-	sequences_fini(&t);
-	return r;
-}
-
-int store_import_sequences(struct store *s, struct plog *p, const void *data, size_t len)
-{
-	struct sequences other = { 0 };
+	struct sequences t = { 0 }, other = { 0 };
 	bool nowait = s->disk->nowait;
+	struct buf b = { 0 };
 	int r = sequences_decode(data, len, p->topic_id, &other);
 
 	s->disk->nowait = false;
 	if (!r)
-		r = merge_snapshot(s, p, &other);
+		r = read_snapshot(s, p, &t);
+	if (!r)
+		r = sequences_replay(s, p, p->next_offset, INT64_MAX, &t);
 	s->disk->nowait = nowait;
+	if (!r)
+		r = sequences_merge(&t, &other);
+	if (!r) {
+		sequences_encode(&t, p->topic_id, &b);
+		r = staged_write(p, tag, &b);
+	}
+	buf_fini(&b);
+	sequences_fini(&t);
 	sequences_fini(&other);
 	return r;
+}
+
+/* The snapshot covers the whole log. That is committed, because the leader has compacted what
+ * follows it, and the sync of the staged file has made it durable in place. */
+static int commit_merged(struct part *part, uint64_t tag)
+{
+	struct plog *p = part->plog;
+	char path[SEGMENT_PATH_MAX];
+	int r;
+
+	sequences_path(p, path);
+	r = staged_commit(p, path, NULL) ?: staged_sync_name(p, path);
+	if (r)
+		return r;
+	part->sequences_offset = p->next_offset;
+	part->merged_tag = tag;
+	return -EINPROGRESS;
+}
+
+int store_import_sequences(struct store *s, struct plog *p, const void *data, size_t len)
+{
+	const uint64_t tag = hash_xxh3_seed(data, len, (uint64_t)p->next_offset);
+	struct part *part = store_part_of(p);
+	int r = s->failed ? -EIO : store_part_make(s, p);
+
+	if (r || (part->merged_tag == tag && !staged_needs_sync(p)))
+		return r;
+	/* The job would overwrite the snapshot. */
+	sequences_job_cancel(s, part);
+	if (staged_needs_sync(p))
+		r = -EINPROGRESS;
+	else if (!staged_is_ready(p, tag))
+		r = stage_merged(s, p, data, len, tag);
+	else if (sequences_job_has(s, part) || part->e.point.next_offset < p->next_offset)
+		r = -EINPROGRESS;
+	else
+		r = commit_merged(part, tag);
+	return r == -EINPROGRESS ? store_defer_import(s, part) : r;
 }
 
 int store_restart_sequences(struct store *s, struct plog *p, int64_t offset, const void *data,

@@ -35,7 +35,7 @@ int64_t store_commit_horizon_ms(const struct store *s);
 MUST_CHECK int store_export_sequences(struct store *s, struct plog *p, int64_t from, int64_t to,
 				      struct buf *out);
 /* Adds those senders to the snapshot, durably. Call it before importing the records that came
- * with them. Blocking. */
+ * with them. Handle -EINPROGRESS as for store_import_soon(). */
 MUST_CHECK int store_import_sequences(struct store *s, struct plog *p, const void *data,
 				      size_t len);
 /* Replaces the snapshot with those senders, before the log restarts at the given offset. */

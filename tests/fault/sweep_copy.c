@@ -214,7 +214,6 @@ static int cut_in_background(struct run *r, unsigned i, bool abandons)
 {
 	struct plog *p = r->plogs[i];
 	uint64_t blocked_cnt = simdisk_blocked_cnt(r->sim);
-	uint32_t seg_cnt = p->seg_cnt;
 	int err;
 
 	for (unsigned n = 0; (err = store_cut_soon(r->store, p, r->model[i].cut)) == -EINPROGRESS;
@@ -224,7 +223,7 @@ static int cut_in_background(struct run *r, unsigned i, bool abandons)
 			return err;
 		run_pump(r);
 	}
-	if (!err && p->seg_cnt == seg_cnt && !simdisk_failed_cnt(r->sim))
+	if (!err && !simdisk_failed_cnt(r->sim))
 		assert_int_equal(simdisk_blocked_cnt(r->sim), blocked_cnt);
 	if (err)
 		return err;

@@ -4,7 +4,7 @@
  * fails. Its log must then be a prefix of the leader's. After a kill it has all imported records,
  * and after a power loss all records whose fsync was acknowledged. Finally, it replicates the rest.
  */
-#include "store/log/segment.h"
+#include "store/log/plog_impl.h"
 #include "store/replica/copy.h"
 #include "tests/lib/fixtures/copy_fixture.h"
 
@@ -21,12 +21,38 @@ struct run {
 	int64_t end, acked;
 	int64_t cut; /* target of a truncation in flight, or -1 */
 	unsigned cuts, gaps;
+	bool was_cut; /* or recovered, since the last import */
 };
 
 static uint64_t rnd(struct run *r, uint64_t n)
 {
 	r->rnd = r->rnd * 6364136223846793005ULL + 1442695040888963407ULL;
 	return (r->rnd >> 33) % n;
+}
+
+static void step_pump(struct run *r, bool with_tick);
+
+/* Imports as a follower does. It sometimes gives up, as after an election. */
+static int import_soon(struct run *r, const struct buf *b)
+{
+	const uint64_t blocked_cnt = simdisk_blocked_cnt(r->f->sim);
+	const int64_t from = r->log->next_offset;
+	int err;
+
+	for (unsigned n = 0;; n++) {
+		assert_true(n < 4);
+		err = store_import_soon(r->f->s, r->log, NOW + 9, b->data, b->len, false);
+		if (err != -EINPROGRESS || r->log->next_offset > from || !rnd(r, 8))
+			break;
+		step_pump(r, false);
+		if (r->f->failed)
+			return -EIO;
+		assert_true(store_prepare_import(r->f->s, r->log));
+	}
+	/* Only a truncation can leave an empty compacted segment, whose new header needs a sync. */
+	if (!r->was_cut && !simdisk_failed_cnt(r->f->sim))
+		assert_int_equal(simdisk_blocked_cnt(r->f->sim), blocked_cnt);
+	return err;
 }
 
 static bool import(struct run *r, size_t max_bytes, int *ret_err)
@@ -38,9 +64,17 @@ static bool import(struct run *r, size_t max_bytes, int *ret_err)
 	buf_init(&b);
 	err = store_export(r->from->s, r->leader, r->log->next_offset, max_bytes, &b, &next);
 	assert_true(!err || err == -ENODATA);
-	*ret_err = err ? 0 : store_import(r->f->s, r->log, NOW + 9, b.data, b.len, false);
-	if (!err && !*ret_err)
+	*ret_err = 0;
+	if (!err && rnd(r, 4))
+		*ret_err = import_soon(r, &b);
+	else if (!err)
+		*ret_err = store_import(r->f->s, r->log, NOW + 9, b.data, b.len, false);
+	if (!err && !*ret_err) {
 		assert_int_equal(r->log->next_offset, next);
+		r->was_cut = false;
+	}
+	if (*ret_err == -EINPROGRESS)
+		*ret_err = 0;
 	r->gaps += !err && b.len == COPY_HEAD_LEN;
 	buf_fini(&b);
 	return !err;
@@ -58,19 +92,33 @@ static void step_pump(struct run *r, bool with_tick)
 		r->acked = MAX(r->acked, MIN((int64_t)r->f->last_token, r->end));
 }
 
+static int cut_soon(struct run *r, int64_t *ret_end)
+{
+	int err;
+
+	while ((err = store_cut_soon(r->f->s, r->log, r->cut)) == -EINPROGRESS)
+		step_pump(r, false);
+	*ret_end = r->log->next_offset;
+	return err ?: rnd(r, 2) ? plog_finish_undo(r->log) : 0;
+}
+
 static int step_cut(struct run *r)
 {
 	int64_t end, most = rnd(r, 4) ? MIN(r->end, 20) : r->end;
 	int err;
 
 	r->cut = r->end - (int64_t)rnd(r, (uint64_t)most + 1);
-	err = store_cut(r->f->s, r->log, r->cut, &end);
+	r->was_cut = true;
+	err = r->cut < r->end && rnd(r, 2) ? cut_soon(r, &end)
+					   : store_cut(r->f->s, r->log, r->cut, &end);
 	if (err)
 		return err;
 	r->cuts += end < r->end;
 	/* Pending fsyncs were acknowledged before the truncation. */
 	step_pump(r, false);
 	r->acked = MIN(r->acked, end);
+	if (r->f->failed)
+		return -EIO;
 	r->cut = -1;
 	return 0;
 }
@@ -161,6 +209,7 @@ static void reopen(struct run *r)
 	struct store_open_report rep = open_ok(r->f);
 	int err = store_plog(r->f->s, "orders", ID, 0, r->config, true, &r->log);
 
+	r->was_cut = true;
 	if (err || rep.damaged)
 		fail_msg("case %llu: %s: %s", (unsigned long long)r->label, log_errno_name(err),
 			 err == -EIO ? r->log->fault : "");

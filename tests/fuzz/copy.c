@@ -154,7 +154,7 @@ static void send_on(struct plog *p, uint64_t cnt)
 	while (to.plog.next_offset < p->next_offset) {
 		buf_reset(&b);
 		CHECK(!plog_export(p, to.plog.next_offset, 300, &b, &next));
-		CHECK(!plog_import(&to.plog, 1, b.data, b.len));
+		CHECK(!plog_import(&to.plog, 1, b.data, b.len, true));
 		CHECK(to.plog.next_offset == next);
 	}
 	CHECK(read_all(&to.plog) == cnt);
@@ -177,7 +177,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	make_export(&in, &b);
 	sent = fuzz_copy(b.data, b.len);
 	log_init(&to);
-	r = plog_import(&to.plog, 1, sent, b.len);
+	r = plog_import(&to.plog, 1, sent, b.len, true);
 	CHECK(!r || r == -EBADMSG || r == -ERANGE);
 	CHECK(!r == (to.plog.next_offset > 0));
 	cnt = read_all(&to.plog);

@@ -64,7 +64,7 @@ static struct bench *replicate(struct bench *from, bool expands)
 		if (expands)
 			assert_int_equal(copy_expand(&export, 3 * MIB, &next), 0);
 		assert_true(export.len <= 3 * MIB);
-		assert_int_equal(plog_import(&to->log, 1, export.data, export.len), 0);
+		assert_int_equal(plog_import(&to->log, 1, export.data, export.len, true), 0);
 		buf_fini(&export);
 	}
 	assert_int_equal(to->log.end_pos, from->log.end_pos);

@@ -134,6 +134,36 @@ static void test_a_corrupt_snapshot_makes_producers_unknown(void **state)
 	assert_int_equal(check(f, p, 8, 1), SEQUENCE_NEXT);
 }
 
+static void test_imported_senders_become_durable_in_the_background(void **state)
+{
+	struct fixture *f = *state;
+	struct plog *leader = begin(f, &PLOG), *p = plog_ok(f, 1, &PLOG);
+	struct buf b = { 0 };
+	uint64_t blocked_cnt;
+	int err;
+
+	produce(f, leader, 7, 0);
+	produce(f, leader, 7, 1);
+	delete_before(f, leader, 2);
+	assert_int_equal(store_export_sequences(f->s, leader, 0, 2, &b), 0);
+	produce(f, p, 8, 0);
+	blocked_cnt = simdisk_blocked_cnt(f->sim);
+	while ((err = store_import_sequences(f->s, p, b.data, b.len)) == -EINPROGRESS) {
+		assert_false(store_prepare_import(f->s, p));
+		pump(f);
+		assert_true(store_prepare_import(f->s, p));
+	}
+	assert_int_equal(err, 0);
+	assert_int_equal(simdisk_blocked_cnt(f->sim), blocked_cnt);
+	simdisk_crash(f->sim, 1);
+	bury(f);
+	open_ok(f);
+	p = plog_ok(f, 1, &PLOG);
+	assert_int_equal(check(f, p, 7, 2), SEQUENCE_NEXT);
+	assert_int_equal(check(f, p, 8, 1), SEQUENCE_NEXT);
+	buf_fini(&b);
+}
+
 static void test_a_snapshot_does_not_outlive_truncated_records(void **state)
 {
 	struct fixture *f = *state;
@@ -261,6 +291,7 @@ int main(void)
 		CASE(test_a_long_log_gets_one_in_the_background),
 		CASE(test_a_producer_expires_by_the_brokers_clock),
 		CASE(test_a_corrupt_snapshot_makes_producers_unknown),
+		CASE(test_imported_senders_become_durable_in_the_background),
 		CASE(test_a_snapshot_does_not_outlive_truncated_records),
 		CASE(test_a_snapshot_covers_only_committed_records),
 		CASE(test_sequences_survive_removal_and_power_loss),
