@@ -3,7 +3,6 @@
 #include "lib/base/log.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -32,11 +31,26 @@ int store_note_new(struct store *s, enum store_event_kind kind, uint64_t token,
 	return 0;
 }
 
+void store_post(struct store *s, enum store_event_kind kind, struct plog *p, const char *file,
+		int err, char *text)
+{
+	struct store_note *n;
+
+	if (store_note_new(s, kind, 0, &n)) {
+		free(text);
+		return;
+	}
+	n->plog = p;
+	n->file = file;
+	n->err = err;
+	n->sentence = text;
+	list_put(&s->notes, &n->link);
+}
+
 /* Queues an event. If there is no memory for it, it is only logged. */
 void store_tell(struct store *s, enum store_event_kind kind, struct plog *p, int err,
 		const char *fmt, ...)
 {
-	struct store_note *n;
 	char *text = NULL;
 	va_list args;
 
@@ -47,14 +61,7 @@ void store_tell(struct store *s, enum store_event_kind kind, struct plog *p, int
 	if (text && *text)
 		LOG_AT(kind == STORE_FAILED ? LOG_ERROR : LOG_WARN, p ? p->dir : "store", err, "%s",
 		       text);
-	if (store_note_new(s, kind, 0, &n)) {
-		free(text);
-		return;
-	}
-	n->plog = p;
-	n->err = err;
-	n->sentence = text;
-	list_put(&s->notes, &n->link);
+	store_post(s, kind, p, "", err, text);
 }
 
 int store_submit(struct store *s, struct disk_req *req, void *ctx)
@@ -71,6 +78,15 @@ int store_submit(struct store *s, struct disk_req *req, void *ctx)
 	return err;
 }
 
+int store_read_cold(struct store *s, struct disk_req *req, size_t min_len)
+{
+	*req = (struct disk_req){ .op = DISK_OP_READ,
+				  .fd = s->disk->cold.fd,
+				  .pos = s->disk->cold.pos,
+				  .len = MAX(s->disk->cold.len, min_len) };
+	return store_submit(s, req, s);
+}
+
 struct disk_req *store_reap_wait(struct store *s)
 {
 	struct disk_req *req;
@@ -81,6 +97,36 @@ struct disk_req *store_reap_wait(struct store *s)
 			disk_wait(s->disk);
 	s->reqs_under_way--;
 	return req;
+}
+
+static void put_back(struct store *s, struct list *reqs)
+{
+	LIST_FOREACH_SAFE(node, tmp, reqs) {
+		list_remove(node);
+		disk_put_back(s->disk, LIST_ENTRY(node, struct disk_req, link));
+	}
+}
+
+int store_wait(struct store *s, store_done_fn *is_done, void *ctx)
+{
+	struct list others;
+	int err = 0;
+
+	list_init(&others);
+	while (!err && !is_done(s, ctx)) {
+		struct disk_req *req = disk_reap(s->disk);
+
+		if (req && req->owner == STORE_OWNER)
+			store_on_disk(s, req);
+		else if (req)
+			list_put(&others, &req->link);
+		else if (s->reqs_under_way)
+			disk_wait(s->disk);
+		else
+			err = -EAGAIN;
+	}
+	put_back(s, &others);
+	return err;
 }
 
 void store_await_batch(struct store *s, const void *ctx, unsigned cnt)
@@ -100,10 +146,7 @@ void store_await_batch(struct store *s, const void *ctx, unsigned cnt)
 		else
 			list_put(&others, &req->link);
 	}
-	LIST_FOREACH_SAFE(node, tmp, &others) {
-		list_remove(node);
-		disk_put_back(s->disk, LIST_ENTRY(node, struct disk_req, link));
-	}
+	put_back(s, &others);
 }
 
 void store_call_each(struct store *s, void (*call)(struct disk *d, void *item), void *items,

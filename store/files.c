@@ -9,7 +9,6 @@
 #include "store/store_impl.h"
 #include "store/texts.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -378,12 +377,7 @@ int store_get_partition_id(struct store *s, const char *dir, uint8_t ret[16])
 {
 	uint32_t partition = 0;
 
-	return store_get_owner(s, dir, ret, &partition);
-}
-
-int store_get_owner(struct store *s, const char *dir, uint8_t ret[16], uint32_t *partition)
-{
-	return files_get_owner(s->disk, dir, ret, partition);
+	return files_get_owner(s->disk, dir, ret, &partition);
 }
 
 int files_get_owner(struct disk *d, const char *dir, uint8_t ret[16], uint32_t *partition)

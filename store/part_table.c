@@ -3,7 +3,6 @@
  */
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 /* The partitions of a topic get consecutive buckets, so a pass over them stays in the cache. */

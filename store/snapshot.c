@@ -4,7 +4,6 @@
  */
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -122,14 +121,9 @@ int store_raise_start(struct store *s, struct plog *p, int64_t offset, uint64_t 
 	if (part->raise != R_NONE || part->cleaning || offset <= p->start_offset)
 		return 0;
 	r = plog_roll(p, s->now_ms);
-	if (r)
-		return r;
-	part->raise_offset = offset;
-	part->raise_pos = pos;
-	part->raise = R_SYNC;
-	list_put(&s->raising, &part->raise_link);
-	sync_begin(s, part);
-	return 0;
+	if (!r)
+		raise_begin(s, part, offset, pos);
+	return r;
 }
 
 static bool is_path_free(struct store *s, void *path)

@@ -5,7 +5,6 @@
 #include "replication/driver.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -237,7 +236,6 @@ void store_appended(struct store *s, struct plog *p, size_t len)
 {
 	struct part *part = store_part_of(p);
 
-	part->touched = true;
 	s->spooling.append_cnt += p->config.may_spool;
 	part->dirty_bytes += len;
 	s->dirty_total += len;
@@ -259,6 +257,24 @@ void store_appended(struct store *s, struct plog *p, size_t len)
 	}
 }
 
+/* Prepares an append that needs this version of the directory. */
+static int append_begin(struct store *s, struct plog *p, unsigned version)
+{
+	const int err = s->failed ? -EIO : space_check(s);
+
+	return err ?: store_require_version(s, version) ?: store_part_make(s, p);
+}
+
+/* Accounts for an append of len bytes that has ended with err, and returns err. */
+static int append_end(struct store *s, struct plog *p, size_t len, int err)
+{
+	if (!err)
+		store_appended(s, p, len);
+	else if (p->sync_failed)
+		store_fail(s, err, "fsync", p->dir);
+	return err;
+}
+
 int store_append_lines(struct store *s, struct plog *p, int64_t now_ms, const struct iovec *iov,
 		       int iov_cnt, size_t len, uint32_t cnt, const struct plog_producer *producer,
 		       bool late, struct plog_appended *ret)
@@ -269,11 +285,7 @@ int store_append_lines(struct store *s, struct plog *p, int64_t now_ms, const st
 		err = store_part_make(s, p);
 	if (!err)
 		err = plog_append_lines(p, now_ms, iov, iov_cnt, len, cnt, producer, late, ret);
-	if (!err)
-		store_appended(s, p, len + FORMAT_BATCH_LEN);
-	else if (p->sync_failed)
-		store_fail(s, err, "fsync", p->dir);
-	return err;
+	return append_end(s, p, len + FORMAT_BATCH_LEN, err);
 }
 
 /* The most bytes that these records take as one batch. */
@@ -296,12 +308,7 @@ static int append_records(struct store *s, struct plog *p, int64_t now_ms,
 
 	if (!err)
 		err = plog_append_records(p, now_ms, recs, cnt, producer, ret);
-	if (err && p->sync_failed)
-		store_fail(s, err, "fsync", p->dir);
-	if (err)
-		return err;
-	store_appended(s, p, batch_len(recs, cnt));
-	return 0;
+	return append_end(s, p, batch_len(recs, cnt), err);
 }
 
 int store_append_records(struct store *s, struct plog *p, int64_t now_ms, const struct record *recs,
@@ -317,21 +324,12 @@ int store_append_compressed(struct store *s, struct plog *p, int64_t now_ms,
 			    const struct compressed *batch, const struct plog_producer *producer,
 			    struct plog_appended *ret)
 {
-	int err = s->failed ? -EIO : space_check(s);
+	int err = append_begin(
+		s, p, compressed_codec(batch->bytes.text) ? DIRECTORY_COMPRESSED : DIRECTORY_BARE);
 
 	if (!err)
-		err = store_require_version(s, compressed_codec(batch->bytes.text)
-						       ? DIRECTORY_COMPRESSED
-						       : DIRECTORY_BARE);
-	if (!err)
-		err = store_part_make(s, p);
-	if (!err)
 		err = plog_append_compressed(p, now_ms, batch, producer, ret);
-	if (!err)
-		store_appended(s, p, batch->bytes.len + FORMAT_BATCH_LEN);
-	else if (p->sync_failed)
-		store_fail(s, err, "fsync", p->dir);
-	return err;
+	return append_end(s, p, batch->bytes.len + FORMAT_BATCH_LEN, err);
 }
 
 int store_append_mirrored(struct store *s, struct plog *p, int64_t now_ms,
@@ -339,19 +337,11 @@ int store_append_mirrored(struct store *s, struct plog *p, int64_t now_ms,
 {
 	size_t len = m->batch ? m->batch->bytes.len + FORMAT_BATCH_LEN
 			      : batch_len(m->recs, m->recs ? m->cnt : 0);
-	int err = s->failed ? -EIO : space_check(s);
+	int err = append_begin(s, p, DIRECTORY_COMPRESSED);
 
 	if (!err)
-		err = store_require_version(s, DIRECTORY_COMPRESSED);
-	if (!err)
-		err = store_part_make(s, p);
-	if (!err)
 		err = plog_append_mirrored(p, now_ms, m);
-	if (!err)
-		store_appended(s, p, len);
-	else if (p->sync_failed)
-		store_fail(s, err, "fsync", p->dir);
-	return err;
+	return append_end(s, p, len, err);
 }
 
 int store_append_internal(struct store *s, struct plog *p, int64_t now_ms,
@@ -450,9 +440,7 @@ int store_close(struct store *s)
 	segment_unhold(s->scrub.again);
 	s->scrub.again = NULL;
 	err = s->failed ? -EIO : spooling_stop(s) ?: clean_stop(s);
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all) {
 		s->disk->round++; /* nobody holds a descriptor of the one before */
 		if (part->plog && !err)
 			err = part_write(part);
@@ -463,9 +451,7 @@ int store_close(struct store *s)
 		disk_sync_all(s->disk);
 	if (!err)
 		err = sync_segments(s, NULL, NULL);
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all) {
 		s->disk->round++;
 		if (part->plog && !err)
 			err = part_close(s, part);

@@ -111,7 +111,6 @@ enum clean_job { CLEAN_RECORDS, CLEAN_PACK, CLEAN_MEND, CLEAN_TRIM, CLEAN_ERASE 
 
 #define NO_BLOCK UINT64_MAX
 
-struct part;
 struct kept_part;
 struct sequences;
 struct sequences_job;
@@ -130,7 +129,6 @@ struct part {
 	struct checkpoint_entry e; /* what the next checkpoint says; e.point: stable in place */
 	struct plog *plog;	   /* owned; NULL: not opened in this life */
 	bool exact;		   /* not opened: the log ends at e.point */
-	bool touched;		   /* appended to in this life */
 	bool unmade;		   /* open and empty; its directory comes with the first append */
 	bool deleted;		   /* in store->gone: freed when nothing is on its way */
 	bool is_replayed;	   /* the journal had bytes for it at startup */
@@ -205,6 +203,17 @@ struct part {
 		int64_t next;	    /* the segments before this offset are done */
 	} refetch;
 };
+
+static inline struct part *part_at(const struct list *head, struct list *node, size_t offset)
+{
+	return node == head ? NULL : (struct part *)(void *)((char *)node - offset);
+}
+
+/* Visits the partitions of a list. The body may remove the current one. */
+#define PART_FOREACH(p, head, link)                                                                \
+	for (struct part *p = part_at(head, (head)->next, offsetof(struct part, link)), *next_;    \
+	     p && (next_ = part_at(head, p->link.next, offsetof(struct part, link)), true);        \
+	     p = next_)
 
 /* Growth of the ring file. RING_MARK: it is there, and the checkpoint is to say so. */
 enum ring_state { RING_NONE, RING_WANTED, RING_ZEROS, RING_HEAD, RING_DIR, RING_MARK, RING_ON };
@@ -505,6 +514,9 @@ void store_appended(struct store *s, struct plog *p, size_t len);
 MUST_CHECK int store_note_new(struct store *s, enum store_event_kind kind, uint64_t token,
 			      struct store_note **ret);
 void store_note_free(struct store *s, struct store_note *n);
+/* Queues an event, and takes the text. */
+void store_post(struct store *s, enum store_event_kind kind, struct plog *p, const char *file,
+		int err, char *text);
 void store_tell(struct store *s, enum store_event_kind kind, struct plog *p, int err,
 		const char *fmt, ...) PRINTF_LIKE(5, 6);
 /* What recovery found of one of the small files: into the log, and an event. */
@@ -512,14 +524,37 @@ void store_damage(struct store *s, struct store_open_report *rep, const char *fi
 		  ...) PRINTF_LIKE(4, 5);
 void store_fail(struct store *s, int err, const char *what, const char *name);
 MUST_CHECK int store_submit(struct store *s, struct disk_req *req, void *ctx);
+/* Submits a read of at least min_len bytes, from where the last read has missed the page cache. */
+MUST_CHECK int store_read_cold(struct store *s, struct disk_req *req, size_t min_len);
 /* For a stop: waits for the next of the store's requests, of which one is in flight. Those of other
  * owners are dropped. */
 struct disk_req *store_reap_wait(struct store *s);
+/* Lets the store go on until is_done. Requests of others stay to be reaped. -EAGAIN: nothing is
+ * under way that it could wait for. Blocking. */
+typedef bool store_done_fn(struct store *s, void *ctx);
+MUST_CHECK int store_wait(struct store *s, store_done_fn *is_done, void *ctx);
 /* Waits for the cnt requests that were submitted with this ctx. Nothing else advances meanwhile. */
 void store_await_batch(struct store *s, const void *ctx, unsigned cnt);
 /* Calls the function for each item of an array, in parallel if there are many. Blocking. */
 void store_call_each(struct store *s, void (*call)(struct disk *d, void *item), void *items,
 		     size_t item_len, size_t cnt);
+
+struct blocking_scope {
+	struct disk *disk;
+	bool nowait;
+};
+
+static inline void blocking_scope_end(const struct blocking_scope *b)
+{
+	b->disk->nowait = b->nowait;
+}
+
+/* Reads wait for the disk until the end of the enclosing block. */
+#define STORE_MAY_BLOCK(s)                                                                         \
+	[[gnu::cleanup(blocking_scope_end)]] const struct blocking_scope scope_ = {                \
+		(s)->disk, (s)->disk->nowait                                                       \
+	};                                                                                         \
+	(s)->disk->nowait = false
 
 /* What an open says where there is no file: what stands there instead is not the store's. */
 static inline bool store_is_missing(int err)
@@ -561,9 +596,6 @@ MUST_CHECK int store_mend_partition_id(struct store *s, const char *dir, const u
  * has none. */
 MUST_CHECK int store_get_partition_id(struct store *s, const char *dir, uint8_t ret[16]);
 /* Like store_get_partition_id(). If a segment names its partition, that replaces *partition. */
-MUST_CHECK int store_get_owner(struct store *s, const char *dir, uint8_t ret[16],
-			       uint32_t *partition);
-/* The same for helper threads. */
 MUST_CHECK int files_get_owner(struct disk *d, const char *dir, uint8_t ret[16],
 			       uint32_t *partition);
 
@@ -620,10 +652,6 @@ void store_debts_give_back(struct store *s, struct part *part);
 bool describes_later(int err);
 
 /* opening.c */
-/* Lets the store go on until is_done. Requests of others stay to be reaped. -EAGAIN: nothing is
- * under way that it could wait for. Blocking. */
-typedef bool store_done_fn(struct store *s, void *ctx);
-MUST_CHECK int store_wait(struct store *s, store_done_fn *is_done, void *ctx);
 /* Makes the partition's directory where the first append finds none. */
 MUST_CHECK int store_part_make(struct store *s, struct plog *p);
 /* Syncs what of the log is not stable, in place. Blocking. */
@@ -782,6 +810,8 @@ int64_t retention_deadline(const struct store *s);
 /* On a full disk, advances the trimming of a segment that exceeds retention.bytes. Returns false if
  * there is none. No cleaning may be in progress. */
 bool retention_trim(struct store *s);
+/* Starts the steps that raise the log's start, or that prepare a rewrite if the start stays. */
+void raise_begin(struct store *s, struct part *part, int64_t offset, uint64_t pos);
 /* A log's start was raised, over so many records and bytes. */
 void retention_done(struct store *s, struct part *part, uint64_t records, uint64_t bytes);
 

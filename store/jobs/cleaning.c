@@ -15,7 +15,6 @@
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 /* Logs are looked at that often. */
@@ -144,8 +143,7 @@ static struct part *find_due(struct store *s, int64_t *ret_end)
 	struct part *best = NULL;
 	uint64_t most = 0, dirty = 0;
 
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
+	PART_FOREACH(part, &s->parts, all) {
 		struct look l;
 		uint64_t weight;
 		int64_t end;
@@ -189,11 +187,7 @@ void clean_begin(struct store *s, struct part *part, int64_t end, enum clean_job
 	s->clean.part = part;
 	part->cleaning = true;
 	part->clean_base = end;
-	part->raise_offset = p->start_offset;
-	part->raise_pos = p->start_pos;
-	part->raise = R_SYNC;
-	list_put(&s->raising, &part->raise_link);
-	sync_begin(s, part);
+	raise_begin(s, part, p->start_offset, p->start_pos);
 }
 
 static void clean_end(struct store *s)
@@ -312,14 +306,13 @@ static void clean_sync(struct store *s)
 /* Bytes that are not in the page cache: they are read in beside. */
 static void clean_warm(struct store *s)
 {
-	s->clean.tries++;
-	s->clean.req = (struct disk_req){ .op = DISK_OP_READ,
-					  .fd = s->disk->cold.fd,
-					  .pos = s->disk->cold.pos,
-					  .len = s->disk->cold.len };
-	clean_submit(s);
 	/* The descriptor may be closed before a retry, so the step is repeated instead. */
-	s->clean.is_ready = false;
+	const int err = store_read_cold(s, &s->clean.req, 0);
+
+	s->clean.tries++;
+	s->clean.is_busy = !err;
+	if (err && err != -EAGAIN)
+		store_fail(s, err, "sync", s->clean.part->plog->dir);
 }
 
 static void clean_tell(struct store *s)

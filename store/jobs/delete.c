@@ -6,7 +6,6 @@
 #include "store/store_impl.h"
 #include "store/texts.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 
@@ -133,7 +132,7 @@ static int look_for_foreign(void *ctx, const char *name)
 static int get_owner(struct store *s, const char *dir, uint32_t partition, struct owner *ret)
 {
 	struct owner o = { .partition = partition };
-	int err = store_get_owner(s, dir, o.topic_id, &o.partition);
+	int err = files_get_owner(s->disk, dir, o.topic_id, &o.partition);
 	bool is_foreign = false;
 
 	if (err == -ENOENT && !disk_list(s->disk, dir, look_for_foreign, &is_foreign) && is_foreign)
@@ -265,7 +264,7 @@ int store_delete_dir(struct store *s, const char *dir, const uint8_t topic_id[16
 		     uint32_t partition, struct part *part)
 {
 	struct owner own = owner_of(topic_id, partition), found = { .partition = partition };
-	int err = store_get_owner(s, dir, found.topic_id, &found.partition);
+	int err = files_get_owner(s->disk, dir, found.topic_id, &found.partition);
 
 	/* One that is open was looked at then; a full disk may have kept it from being told. */
 	if (err == -ENOENT && part && part->plog)
@@ -297,13 +296,10 @@ int store_delete(struct store *s, const char *topic, const uint8_t topic_id[16],
 
 static void delete_or_warn(struct store *s, const struct deleted_topic *t, uint32_t partition)
 {
-	bool nowait = s->disk->nowait;
-	int err;
-
 	/* The ID in the directory may not be cached. */
-	s->disk->nowait = false;
-	err = store_delete(s, t->name, t->id, partition);
-	s->disk->nowait = nowait;
+	STORE_MAY_BLOCK(s);
+	const int err = store_delete(s, t->name, t->id, partition);
+
 	if (err)
 		LOG_AT(LOG_WARN, t->name, err, "cannot remove partition %u; retrying %s", partition,
 		       disk_is_full(err) ? "when there is space" : "at the next startup");
@@ -444,12 +440,9 @@ int store_sweep(struct store *s, const struct store_sweeper *sweeper)
 	if (forget_err)
 		LOG_AT(LOG_WARN, "delete", forget_err,
 		       "the journal or checkpoint still refers to a deleted partition");
-	LIST_FOREACH_SAFE(node, tmp, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all)
 		if (is_obsolete(&sw, part))
 			part_delete(s, part);
-	}
 	s->is_swept = true;
 	return err;
 }
@@ -549,11 +542,10 @@ static void rename_slice(struct store *s)
 static void retry_renames(struct store *s)
 {
 	struct unswept *all = (void *)s->unswept.data;
-	bool nowait = s->disk->nowait;
 	unsigned cnt = 0;
 
 	s->deletion.retry_ms = 0;
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	for (size_t i = 0; i < s->unswept.len / sizeof(*all) && !s->deletion.retry_ms; i++) {
 		struct unswept *u = &all[i];
 		struct owner o = u->owner;
@@ -561,13 +553,12 @@ static void retry_renames(struct store *s)
 		if (!u->must_retry)
 			continue;
 		u->must_retry = !store_part_find(s, o.topic_id, o.partition) &&
-				!store_get_owner(s, u->dir, o.topic_id, &o.partition) &&
+				!files_get_owner(s->disk, u->dir, o.topic_id, &o.partition) &&
 				is_owner(&u->owner, o.topic_id, o.partition) &&
 				disk_is_full(dir_rename(s, u->dir, &o, is_spared(s, u->dir, &o)));
 		if (u->must_retry || ++cnt == RENAME_SLICE)
 			s->deletion.retry_ms = s->mono_ms + STORE_SPACE_AGE_MS;
 	}
-	s->disk->nowait = nowait;
 }
 
 /* Returns whether more parts may be unused. */

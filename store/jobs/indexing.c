@@ -17,17 +17,6 @@ void store_rest_indexing(struct store *s, int64_t mono_ms)
 		s->indexing.rest_ms = mono_ms;
 }
 
-static void read_cold(struct store *s)
-{
-	const struct disk *d = s->disk;
-
-	s->indexing.req = (struct disk_req){ .op = DISK_OP_READ,
-					     .fd = d->cold.fd,
-					     .pos = d->cold.pos,
-					     .len = MAX(d->cold.len, READ_AHEAD_LEN) };
-	s->indexing.is_reading = !store_submit(s, &s->indexing.req, s);
-}
-
 void indexing_tick(struct store *s)
 {
 	struct key_pool *pool = &s->indexing.pool;
@@ -51,7 +40,7 @@ void indexing_tick(struct store *s)
 	s->indexing.miss_cnt = r && pool->work == work ? s->indexing.miss_cnt + 1 : 0;
 	s->indexing.has_worked = pool->work - work >= pool->slice_work / 2;
 	if (r)
-		read_cold(s);
+		s->indexing.is_reading = !store_read_cold(s, &s->indexing.req, READ_AHEAD_LEN);
 	if (ready)
 		store_tell(s, STORE_KEYS_READY, ready, 0, "%s", "");
 }

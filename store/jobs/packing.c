@@ -16,7 +16,6 @@
 #include "store/log/scrub.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 /* Bytes compressed per step. This bounds how long compression can delay a sync. */
@@ -57,8 +56,7 @@ static bool is_eligible(const struct plog *p, uint32_t idx)
 
 struct part *packing_find(struct store *s, int64_t *ret_end)
 {
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
+	PART_FOREACH(part, &s->parts, all) {
 		struct plog *p = part->plog;
 		uint64_t bytes = 0;
 		uint32_t cnt = 0;

@@ -30,7 +30,6 @@
 #include "store/replica/copy.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 /* How long to wait for records. Every other broker is asked more than once within this time. */

@@ -5,7 +5,6 @@
 #include "store/replica/copy.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 /* ---- Missing files ---- */
@@ -23,15 +22,12 @@ static int add_missing(struct plog *p, int64_t base)
 
 void store_find_missing(struct store *s, struct plog *p)
 {
-	bool nowait = s->disk->nowait;
-
 	if (p->start_offset < (p->seg_cnt ? p->segs[0]->base_offset : p->next_offset))
 		plog_note_missing(p, p->start_offset);
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	/* After an error, the rest is left to the next call. */
 	while (p->missing.len && !add_missing(p, (int64_t)le64_load(p->missing.data)))
 		buf_consume(&p->missing, 8);
-	s->disk->nowait = nowait;
 }
 
 /* Recreates the directory if it was removed under the running broker. */
@@ -322,13 +318,11 @@ static int64_t advance(struct store *s, struct plog *p)
 
 int64_t store_lacks(struct store *s, struct plog *p)
 {
-	bool nowait = s->disk->nowait;
 	int64_t offset;
 
 	if (!p->is_damaged || s->failed)
 		return -1;
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	offset = advance(s, p);
-	s->disk->nowait = nowait;
 	return offset;
 }

@@ -26,7 +26,6 @@
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -263,8 +262,9 @@ void retention_done(struct store *s, struct part *part, uint64_t records, uint64
 		log_removed(s);
 }
 
-static void raise_begin(struct store *s, struct part *part, int64_t offset, uint64_t pos)
+void raise_begin(struct store *s, struct part *part, int64_t offset, uint64_t pos)
 {
+	PRE(part->raise == R_NONE);
 	part->raise_offset = offset;
 	part->raise_pos = pos;
 	part->raise = R_SYNC;
@@ -288,10 +288,7 @@ static bool check_part(struct store *s, struct part *part)
 	if (due == -EAGAIN && d->nowait) {
 		d->nowait = nowait;
 		s->retention.miss_cnt++;
-		s->retention.req = (struct disk_req){
-			.op = DISK_OP_READ, .fd = d->cold.fd, .pos = d->cold.pos, .len = d->cold.len
-		};
-		s->retention.is_reading = !store_submit(s, &s->retention.req, s);
+		s->retention.is_reading = !store_read_cold(s, &s->retention.req, 0);
 		return false;
 	}
 	d->nowait = nowait;
@@ -395,12 +392,11 @@ static bool trim_part(struct store *s, struct part *part)
 
 bool retention_trim(struct store *s)
 {
-	bool nowait = s->disk->nowait, is_found = false;
+	bool is_found = false;
 
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	LIST_FOREACH(node, &s->parts)
 		is_found = is_found || trim_part(s, LIST_ENTRY(node, struct part, all));
-	s->disk->nowait = nowait;
 	return is_found;
 }
 
@@ -426,13 +422,11 @@ static void request_done(struct store *s, struct raise_request *a)
 static void raise_to_pin(struct store *s, struct part *part)
 {
 	struct plog *p = part->plog;
-	bool nowait = s->disk->nowait;
 	uint64_t pos;
 
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	if (p->pinned_offset > p->start_offset && !plog_offset_to_pos(p, p->pinned_offset, &pos))
 		raise_begin(s, part, p->pinned_offset, pos);
-	s->disk->nowait = nowait;
 }
 
 void asks_step(struct store *s)

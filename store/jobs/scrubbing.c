@@ -14,7 +14,6 @@
 #include "store/log/scrub.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 /* Pause between two slices, which leaves the disk to other requests. */

@@ -14,7 +14,6 @@
 #include "store/replica/sequences_log.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 /* Records after which a snapshot is due. This bounds what a new leader replays. */
@@ -176,13 +175,8 @@ static void replay(struct store *s, struct sequences_job *j)
 	s->disk->nowait = nowait;
 	j->misses = j->table.offset == offset ? j->misses + 1 : 0;
 	if (r == -EAGAIN) {
-		s->sequences.req = (struct disk_req){ .op = DISK_OP_READ,
-						      .fd = s->disk->cold.fd,
-						      .pos = s->disk->cold.pos,
-						      .len = s->disk->cold.len };
-		submit(s);
 		/* The descriptor may be closed before a retry, so the step is repeated instead. */
-		if (s->sequences.is_unsubmitted)
+		if (store_read_cold(s, &s->sequences.req, 0))
 			submit_call(s, yield);
 	} else if (r == -EINPROGRESS) {
 		submit_call(s, yield);

@@ -6,7 +6,6 @@
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -363,9 +362,7 @@ void sync_later(struct store *s, struct part *part, size_t len)
 
 void sync_aged(struct store *s)
 {
-	LIST_FOREACH_SAFE(node, tmp, &s->unsynced) {
-		struct part *part = LIST_ENTRY(node, struct part, unsynced_link);
-
+	PART_FOREACH(part, &s->unsynced, unsynced_link) {
 		if (s->failed || s->syncs >= STORE_SYNCS_BACKGROUND ||
 		    part->unsynced_ms > s->mono_ms - STORE_UNSYNCED_MS)
 			return;
@@ -374,10 +371,10 @@ void sync_aged(struct store *s)
 			continue;
 		}
 		/* Most of it is on its way. */
-		list_remove(node);
+		list_remove(&part->unsynced_link);
 		part->unsynced_ms = s->mono_ms;
 		part->unsynced_bytes = 0;
-		list_put(&s->unsynced, node);
+		list_put(&s->unsynced, &part->unsynced_link);
 	}
 }
 

@@ -5,7 +5,6 @@
 #include "lib/base/log.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #define LARGE_BYTES (256U * KIB)
@@ -55,9 +54,7 @@ int ring_renew(struct store *s)
 	err = ring_begin(s, s->lock_fd, old.block_cnt, &old);
 	if (err)
 		return err;
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all) {
 		list_remove(&part->ring_link);
 		part->ring_first = part->ring_last = part->ring_named = NO_BLOCK;
 		part->sync_block = 0;
@@ -171,10 +168,7 @@ static enum put_result put_part(struct store *s, struct part *part)
 /* Those who wait now are on their way. */
 static void part_carry(struct part *part)
 {
-	LIST_FOREACH_SAFE(node, tmp, &part->next) {
-		list_remove(node);
-		list_put(&part->carried, node);
-	}
+	list_put_all(&part->carried, &part->next);
 	list_remove(&part->fsync_link);
 }
 
@@ -200,19 +194,15 @@ static void part_go_by_journal(struct store *s, struct part *part)
 
 static void put_all(struct store *s)
 {
-	LIST_FOREACH(node, &s->raising) {
-		struct part *part = LIST_ENTRY(node, struct part, raise_link);
-
+	PART_FOREACH(part, &s->raising, raise_link) {
 		if (part->raise != R_FORGET ||
 		    journal_room(&s->journal, true) < journal_entry_len(0))
 			continue;
 		put_forget(s, part);
 		part->raise = R_FORGET_WRITE;
 	}
-	LIST_FOREACH_SAFE(node, tmp, &s->points) {
-		struct part *part = LIST_ENTRY(node, struct part, fsync_link);
-
-		list_remove(node);
+	PART_FOREACH(part, &s->points, fsync_link) {
+		list_remove(&part->fsync_link);
 		if (journal_room(&s->journal, true) < journal_entry_len(0)) {
 			/* It is stable in place; the checkpoint will say so. */
 			fsync_answer(s, part);
@@ -220,10 +210,9 @@ static void put_all(struct store *s)
 		}
 		put_point(s, part);
 		part->fsync = F_WRITE;
-		list_put(&s->writing, node);
+		list_put(&s->writing, &part->fsync_link);
 	}
-	LIST_FOREACH_SAFE(node, tmp, &s->want) {
-		struct part *part = LIST_ENTRY(node, struct part, fsync_link);
+	PART_FOREACH(part, &s->want, fsync_link) {
 		enum put_result r = put_part(s, part);
 
 		if (r == PUT_LATER)
@@ -323,24 +312,16 @@ void journal_on_disk(struct store *s)
 	journal_done(&s->journal);
 	kept_ring_written(s);
 	list_init(&done);
-	LIST_FOREACH_SAFE(node, tmp, &s->writing) {
-		list_remove(node);
-		list_put(&done, node);
-	}
-	LIST_FOREACH_SAFE(node, tmp, &done) {
-		struct part *part = LIST_ENTRY(node, struct part, fsync_link);
-
+	list_put_all(&done, &s->writing);
+	PART_FOREACH(part, &done, fsync_link) {
 		if (!part->deleted && part->plog->synced.next_offset <= part->target.next_offset)
 			part->plog->synced = part->target;
 		kept_part(s, part);
 		fsync_answer(s, part);
 	}
-	LIST_FOREACH_SAFE(node, tmp, &s->raising) {
-		struct part *part = LIST_ENTRY(node, struct part, raise_link);
-
+	PART_FOREACH(part, &s->raising, raise_link)
 		if (part->raise == R_FORGET_WRITE)
 			raise_step(s, part);
-	}
 	ring_step(s);
 }
 
@@ -377,9 +358,7 @@ void ring_step(struct store *s)
 	}
 	if (!s->background)
 		return;
-	LIST_FOREACH_SAFE(node, tmp, &s->journaled) {
-		struct part *part = LIST_ENTRY(node, struct part, ring_link);
-
+	PART_FOREACH(part, &s->journaled, ring_link) {
 		if (part->ring_first >= s->background_block)
 			break;
 		if (!may_sync(s, part))

@@ -5,7 +5,6 @@
 #include "store/log/staged.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 /* A larger buffer is freed between checkpoints. */
@@ -41,10 +40,7 @@ static void part_leave_ring(struct store *s, struct part *part, uint64_t block)
 /* Tells all that were carried, and lets those who came meanwhile go next. */
 void fsync_answer(struct store *s, struct part *part)
 {
-	LIST_FOREACH_SAFE(node, tmp, &part->carried) {
-		list_remove(node);
-		list_put(&s->notes, node);
-	}
+	list_put_all(&s->notes, &part->carried);
 	list_remove(&part->fsync_link);
 	part->fsync = F_IDLE;
 	if (list_is_empty(&part->next) || part->deleted)
@@ -182,12 +178,10 @@ static bool sync_walk(struct store *s, struct part *part)
 
 void sync_pump(struct store *s)
 {
-	LIST_FOREACH_SAFE(node, tmp, &s->sync_queue) {
-		struct part *part = LIST_ENTRY(node, struct part, sync_link);
-
-		list_remove(node);
+	PART_FOREACH(part, &s->sync_queue, sync_link) {
+		list_remove(&part->sync_link);
 		if (!sync_walk(s, part)) {
-			list_put(&s->sync_queue, node);
+			list_put(&s->sync_queue, &part->sync_link);
 			return;
 		}
 	}
@@ -234,10 +228,7 @@ void sync_late(struct store *s)
 	if (s->mono_ms < s->sync_late_ms)
 		return;
 	list_init(&late);
-	LIST_FOREACH_SAFE(node, tmp, &s->sync_late) {
-		list_remove(node);
-		list_put(&late, node);
-	}
+	list_put_all(&late, &s->sync_late);
 	LIST_FOREACH_SAFE(node, tmp, &late)
 		sync_begin(s, LIST_ENTRY(node, struct part, sync_link));
 }
@@ -328,9 +319,7 @@ int sync_segments(struct store *s, store_part_fn *is_chosen, void *ctx)
 	struct sync_batch b = { 0 };
 	int err = 0;
 
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all) {
 		s->disk->round++; /* the requests keep their descriptors open */
 		if (!err && part->plog && (!is_chosen || is_chosen(ctx, part)))
 			err = batch_add(s, &b, part->plog);
@@ -351,8 +340,7 @@ static int ckpt_encode(struct store *s, struct buf *b)
 		return err;
 	memcpy(h.boot_id, s->boot_id, 16);
 	checkpoint_begin(b, &h);
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
+	PART_FOREACH(part, &s->parts, all) {
 		struct checkpoint_entry e = part->e;
 
 		if (part->unmade)
@@ -513,11 +501,8 @@ static uint64_t ckpt_ring_start(const struct store *s)
 {
 	uint64_t start = s->ring == RING_ON ? s->journal.next_block : 0;
 
-	LIST_FOREACH(node, &s->journaled) {
-		const struct part *part = LIST_ENTRY(node, struct part, ring_link);
-
+	PART_FOREACH(part, &s->journaled, ring_link)
 		start = MIN(start, part->ring_first);
-	}
 	return start;
 }
 
@@ -563,12 +548,9 @@ void ckpt_begin(struct store *s)
 	s->ckpt_busy = true;
 	s->ckpt_due_ms = 0;
 	s->ckpt_req_file = s->ckpt_file;
-	LIST_FOREACH(node, &s->raising) {
-		struct part *part = LIST_ENTRY(node, struct part, raise_link);
-
+	PART_FOREACH(part, &s->raising, raise_link)
 		if (part->raise == R_CKPT_WAIT)
 			part->raise = R_CKPT;
-	}
 }
 
 void ckpt_on_disk(struct store *s)
@@ -591,20 +573,14 @@ void ckpt_on_disk(struct store *s)
 			s->ring = RING_ON;
 			kept_ring(s);
 		}
-		LIST_FOREACH_SAFE(node, tmp, &s->raising) {
-			struct part *part = LIST_ENTRY(node, struct part, raise_link);
-
+		PART_FOREACH(part, &s->raising, raise_link)
 			if (part->raise == R_CKPT)
 				raise_step(s, part);
-		}
 	} else {
 		/* It went into a file that has been replaced meanwhile: once more. */
-		LIST_FOREACH(node, &s->raising) {
-			struct part *part = LIST_ENTRY(node, struct part, raise_link);
-
+		PART_FOREACH(part, &s->raising, raise_link)
 			if (part->raise == R_CKPT)
 				part->raise = R_CKPT_WAIT;
-		}
 		s->ckpt_wanted = true;
 	}
 	if (s->ckpt_wanted)

@@ -13,7 +13,6 @@
 #include "lib/base/log.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -14,7 +14,6 @@
 #include "store/replica/copy.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -182,8 +181,6 @@ static int opening_new(struct store *s, struct part *part, const char *dir, bool
 	memcpy(box->dir, dir, dir_len);
 	plog_init(&box->plog, s->disk, NULL, box->dir, part->e.topic_id, part->e.partition, config);
 	box->plog.marker_epoch = s->marker_epoch;
-	list_init(&box->plog.debt_link);
-	list_init(&box->plog.store_link);
 	*o = (struct opening){
 		.part = part,
 		.box = box,
@@ -369,41 +366,11 @@ static int open_blocking(struct store *s, struct opening *o, struct plog **ret_p
 	return err;
 }
 
-int store_wait(struct store *s, store_done_fn *is_done, void *ctx)
-{
-	struct list others;
-	int err = 0;
-
-	list_init(&others);
-	while (!err && !is_done(s, ctx)) {
-		struct disk_req *req = disk_reap(s->disk);
-
-		if (req && req->owner == STORE_OWNER)
-			store_on_disk(s, req);
-		else if (req)
-			list_put(&others, &req->link);
-		else if (s->reqs_under_way)
-			disk_wait(s->disk);
-		else
-			err = -EAGAIN;
-	}
-	while (!list_is_empty(&others)) {
-		struct list *l = others.next;
-
-		list_remove(l);
-		disk_put_back(s->disk, LIST_ENTRY(l, struct disk_req, link));
-	}
-	return err;
-}
-
 bool store_is_recovering(const struct store *s, const char *dir)
 {
-	LIST_FOREACH(node, &s->opening) {
-		const struct part *part = LIST_ENTRY(node, struct part, opening_link);
-
+	PART_FOREACH(part, &s->opening, opening_link)
 		if (!strcmp(part->opening->box->dir, dir))
 			return true;
-	}
 	return false;
 }
 
@@ -415,7 +382,6 @@ static bool dir_is_free(struct store *s, void *dir)
 int store_plog(struct store *s, const char *topic, const uint8_t topic_id[16], uint32_t partition,
 	       const struct plog_config *config, bool create, struct plog **ret_plog)
 {
-	bool nowait = s->disk->nowait;
 	char dir[TOPIC_DIR_MAX];
 	struct part *part;
 	struct opening *o;
@@ -430,11 +396,10 @@ int store_plog(struct store *s, const char *topic, const uint8_t topic_id[16], u
 		*ret_plog = part->plog;
 		return 0;
 	}
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	err = opening_prepare(s, topic, topic_id, partition, config, create, &o);
 	if (!err)
 		err = open_blocking(s, o, ret_plog);
-	s->disk->nowait = nowait;
 	return err;
 }
 
@@ -478,20 +443,19 @@ static bool creation_submit(struct store *s, const char *dir, const uint8_t topi
 /* The name was taken, or the creation has failed. Returns like store_plog_begin(). */
 static int creation_fall_back(struct store *s, const struct plog *tried, uint64_t token)
 {
-	bool nowait = s->disk->nowait, made;
+	bool made;
 	struct part *part;
 	struct opening *o;
 	struct plog *log;
 	int err;
 
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	err = dir_get(s, tried->dir, tried->topic_id, tried->partition, true, &made, &part);
 	if (!err)
 		err = opening_new(s, part, tried->dir, made, &tried->config, &o);
 	if (!err)
 		err = made || opening_submit(s, o, token) ? open_blocking(s, o, &log)
 							  : -EINPROGRESS;
-	s->disk->nowait = nowait;
 	return err;
 }
 

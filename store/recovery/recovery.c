@@ -11,7 +11,6 @@
 #include "store/replica/dropped.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -86,7 +85,6 @@ static int load_entries(struct store *s, const uint8_t *slot, uint32_t cnt)
 void store_damage(struct store *s, struct store_open_report *rep, const char *file, const char *fmt,
 		  ...)
 {
-	struct store_note *n;
 	char *text = NULL;
 	va_list args;
 
@@ -96,14 +94,8 @@ void store_damage(struct store *s, struct store_open_report *rep, const char *fi
 		text = NULL;
 	va_end(args);
 	LOG_AT(LOG_ERROR, file, 0, "%s", text ? text : "is corrupt");
-	if (!text || store_note_new(s, STORE_DAMAGED, 0, &n)) {
-		free(text);
-		return;
-	}
-	n->file = file;
-	n->err = -EIO;
-	n->sentence = text;
-	list_put(&s->notes, &n->link);
+	if (text)
+		store_post(s, STORE_DAMAGED, NULL, file, -EIO, text);
 }
 
 static void ckpt_is_lost(struct store *s, struct store_open_report *rep, const char *why)

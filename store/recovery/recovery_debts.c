@@ -5,7 +5,6 @@
 #include "lib/base/log.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -89,11 +89,8 @@ int store_find_recover_dirs(struct store *s)
 	size_t cnt;
 	int err;
 
-	LIST_FOREACH(node, &s->parts) {
-		const struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all)
 		found.is_wanted[part->e.partition % NUMBER_SLOTS] |= part->is_replayed;
-	}
 	err = disk_list(s->disk, ".", add_candidate, &found);
 	v = (struct candidate *)found.all.data;
 	cnt = found.all.len / sizeof(*v);

@@ -8,7 +8,6 @@
 #include "lib/base/log.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -229,8 +228,7 @@ static int put_back_entry(void *ctx, const struct journal_entry *e)
 /* The points of the ring become floors; the marks of the passes go. */
 static void take_points(struct store *s)
 {
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
+	PART_FOREACH(part, &s->parts, all) {
 		bool has = part->e.flags & CHECKPOINT_HAS_POINT;
 
 		if (part->target.next_offset > 0 &&

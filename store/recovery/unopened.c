@@ -5,7 +5,6 @@
 #include "store/log/segment.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 bool store_was_closed(struct store *s, const uint8_t topic_id[16], uint32_t partition)

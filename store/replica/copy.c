@@ -24,8 +24,6 @@
 #include "store/log/start_mark.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
-
 int store_export(struct store *s, struct plog *p, int64_t offset, size_t max_bytes, struct buf *b,
 		 int64_t *ret_next)
 {
@@ -152,21 +150,15 @@ static int settle_logs(struct store *s, store_part_fn *is_chosen, void *ctx)
 	unsigned cnt = 0;
 	int err = 0;
 
-	LIST_FOREACH(node, &s->parts) {
-		const struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all)
 		cnt += part->plog && is_chosen(ctx, part);
-	}
 	if (cnt >= STORE_BATCH_MIN)
 		err = sync_segments(s, is_chosen, ctx) ?: disk_sync_dir(s->disk, ".");
 	if (err)
 		store_fail(s, err, "fsync", "several partitions");
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all)
 		if (!err && part->plog && is_chosen(ctx, part))
 			err = store_settle_log(s, part->plog);
-	}
 	return err;
 }
 
@@ -364,31 +356,27 @@ static int truncate_log(struct store *s, struct part *part, int64_t offset)
 
 int store_cut_damaged(struct store *s, struct plog *p, int32_t epoch, int64_t offset)
 {
-	bool nowait = s->disk->nowait;
 	struct plog_point at;
 	int err;
 
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	err = truncate_begin(s, store_part_of(p));
 	if (!err)
 		err = plog_find_intact_end(p, epoch, offset, &at);
 	if (!err)
 		err = truncate_to(s, store_part_of(p), &at);
-	s->disk->nowait = nowait;
 	return err;
 }
 
 int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end)
 {
-	bool nowait = s->disk->nowait;
 	int err = 0;
 
 	if (offset < p->start_offset)
 		return -ESTALE;
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	if (offset < p->next_offset)
 		err = truncate_log(s, store_part_of(p), offset);
-	s->disk->nowait = nowait;
 	if (!err)
 		*ret_end = p->next_offset;
 	return err;
@@ -397,14 +385,12 @@ int store_cut(struct store *s, struct plog *p, int64_t offset, int64_t *ret_end)
 static int empty_log(struct store *s, struct plog *p, int64_t offset, uint64_t pos, bool saves)
 {
 	struct part *part = store_part_of(p);
-	bool nowait = s->disk->nowait;
 	int err;
 
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	err = truncate_begin(s, part);
 	if (!err)
 		err = truncate_end(s, p, restart(s, part, offset, pos, saves));
-	s->disk->nowait = nowait;
 	return err;
 }
 
@@ -465,12 +451,9 @@ static int forget_ends(struct store *s, store_part_fn *is_chosen, void *ctx, boo
 {
 	int err;
 
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all)
 		if (is_chosen(ctx, part))
 			forget_unopened_end(part);
-	}
 	err = ckpt_write_now(s);
 	if (!err && in_journal)
 		err = ring_renew(s);
@@ -481,12 +464,10 @@ static int forget_ends(struct store *s, store_part_fn *is_chosen, void *ctx, boo
 
 int store_forget_parts(struct store *s, store_part_fn *is_chosen, void *ctx)
 {
-	bool nowait = s->disk->nowait, in_journal = false, in_checkpoint = false;
+	bool in_journal = false, in_checkpoint = false;
 	int err;
 
-	LIST_FOREACH(node, &s->parts) {
-		const struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all) {
 		if (!is_chosen(ctx, part))
 			continue;
 		in_journal |= is_in_journal(s, part);
@@ -494,14 +475,13 @@ int store_forget_parts(struct store *s, store_part_fn *is_chosen, void *ctx)
 	}
 	if (!in_journal && !in_checkpoint)
 		return 0;
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	store_kick(s);
 	err = store_wait(s, is_journal_idle, NULL) ?: s->failed ? -EIO : 0;
 	if (!err && in_journal)
 		err = settle_journal(s);
 	if (!err)
 		err = forget_ends(s, is_chosen, ctx, in_journal);
-	s->disk->nowait = nowait;
 	return err;
 }
 
@@ -541,17 +521,15 @@ bool store_is_start_saved(const struct store *s, struct plog *p)
 
 int store_save_start(struct store *s, struct plog *p)
 {
-	bool nowait = s->disk->nowait;
 	int err;
 
 	if (store_is_start_saved(s, p))
 		return 0;
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	store_kick(s);
 	err = store_wait(s, is_journal_idle, NULL) ?: s->failed ? -EIO : 0;
 	if (!err && !store_is_start_saved(s, p))
 		err = truncate_end(s, p, ckpt_write_now(s));
-	s->disk->nowait = nowait;
 	return err;
 }
 
@@ -653,7 +631,7 @@ bool store_prepare_cut(struct store *s, struct plog *p, int64_t offset)
 int store_cut_soon(struct store *s, struct plog *p, int64_t offset)
 {
 	struct part *part = store_part_of(p);
-	bool nowait = s->disk->nowait, in_order = false;
+	bool in_order = false;
 	struct plog_point at;
 	int err;
 
@@ -661,14 +639,13 @@ int store_cut_soon(struct store *s, struct plog *p, int64_t offset)
 	err = release_end(s, part, offset, &at);
 	if (err == -EINPROGRESS)
 		return err;
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	if (err || plog_truncates_in_order(p, &at, &in_order) || in_order) {
 		err = store_cut(s, p, offset, &offset);
 	} else {
 		kept_set_cut(s, part, true);
 		err = truncate_to(s, part, &at);
 	}
-	s->disk->nowait = nowait;
 	if (!err && part->has_unsynced_cut && !part->syncing)
 		sync_begin(s, part);
 	return err;
@@ -711,12 +688,9 @@ int store_adopt_cluster(struct store *s, const uint8_t cluster_id[16])
 	uint8_t old[16];
 	int err;
 
-	LIST_FOREACH(node, &s->parts) {
-		const struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all)
 		if (part->plog ? part->plog->next_offset : part->e.point.next_offset)
 			return -ENOTEMPTY;
-	}
 	memcpy(old, s->cluster_id, 16);
 	memcpy(s->cluster_id, cluster_id, 16);
 	err = store_write_meta(s);

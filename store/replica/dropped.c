@@ -4,7 +4,6 @@
 #include "store/replica/copy.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -95,30 +94,23 @@ static int copy_slice(struct store *s, struct plog *p, struct plog *to)
 static void report(struct store *s, const struct plog *p, int err, const char *text)
 {
 	char sentence[384];
-	struct store_note *n;
 
 	LOG_AT(LOG_WARN, p->dir, err, "%s", text);
-	if (store_note_new(s, STORE_DAMAGED, 0, &n))
-		return;
-	n->file = DROPPED_DIR;
-	n->err = err;
 	snprintf(sentence, sizeof(sentence), "%.60s: %.250s", p->dir, text);
-	n->sentence = strdup(sentence);
-	list_put(&s->notes, &n->link);
+	store_post(s, STORE_DAMAGED, NULL, DROPPED_DIR, err, strdup(sentence));
 }
 
 bool dropped_keep(struct store *s, struct plog *p, int64_t offset)
 {
 	struct part *part = store_part_of(p);
 	struct dropped *d = (struct dropped *)part->dropped;
-	bool nowait = s->disk->nowait;
 	char text[PARENT_MAX + 144];
 	int64_t missing = MAX(offset, p->start_offset);
 	int r = 0;
 
 	if (!s->keeps_dropped || missing >= p->next_offset)
 		return true;
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	if (!d || d->offset != missing || d->leader_epoch != p->leader_epoch) {
 		plog_fini(part->dropped);
 		free(d);
@@ -136,7 +128,6 @@ bool dropped_keep(struct store *s, struct plog *p, int64_t offset)
 		missing = MAX(missing, d->log.next_offset);
 		r = copy_slice(s, p, &d->log);
 	}
-	s->disk->nowait = nowait;
 	if (r) {
 		snprintf(text, sizeof(text),
 			 "offsets %lld to %lld cannot be kept, and the new leader lacks them",

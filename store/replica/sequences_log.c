@@ -7,7 +7,6 @@
 #include "store/replica/copy.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 /* Batch metadata that a leader replays before it serves other requests: tens of milliseconds. */
@@ -43,15 +42,13 @@ int sequences_take_file(const struct plog *p, int read_err, const struct buf *b,
 static int read_snapshot(struct store *s, const struct plog *p, struct sequences *ret)
 {
 	char path[SEGMENT_PATH_MAX];
-	bool nowait = s->disk->nowait;
 	struct buf b;
 	int r;
 
 	sequences_path(p, path);
 	buf_init(&b);
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	r = sequences_take_file(p, store_read_file(s, path, &b), &b, ret);
-	s->disk->nowait = nowait;
 	buf_fini(&b);
 	return r;
 }
@@ -113,9 +110,7 @@ int sequences_settle(struct store *s)
 
 	if (!s->sequences.has_unsynced)
 		return 0;
-	LIST_FOREACH(node, &s->parts) {
-		struct part *part = LIST_ENTRY(node, struct part, all);
-
+	PART_FOREACH(part, &s->parts, all) {
 		if (r || !part->has_unsynced_sequences)
 			continue;
 		sequences_path(part->plog, path);
@@ -291,7 +286,6 @@ int sequences_replay(struct store *s, struct plog *p, int64_t end, int64_t bytes
 
 int store_load_sequences(struct store *s, struct plog *p, struct sequences *t)
 {
-	bool nowait = s->disk->nowait;
 	int r = 0;
 
 	/* Since the last call, batches that the snapshot covers may have been removed. */
@@ -306,10 +300,9 @@ int store_load_sequences(struct store *s, struct plog *p, struct sequences *t)
 			sequences_fini(&saved);
 		}
 	}
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	if (!r)
 		r = sequences_replay(s, p, p->next_offset, LOAD_BYTES, t);
-	s->disk->nowait = nowait;
 	return r;
 }
 
@@ -348,16 +341,14 @@ static int take_snapshot_over(struct store *s, struct plog *p)
 static int stage_merged(struct store *s, struct plog *p, const void *data, size_t len, uint64_t tag)
 {
 	struct sequences t = { 0 }, other = { 0 };
-	bool nowait = s->disk->nowait;
 	struct buf b = { 0 };
 	int r = sequences_decode(data, len, p->topic_id, &other);
 
-	s->disk->nowait = false;
+	STORE_MAY_BLOCK(s);
 	if (!r)
 		r = read_snapshot(s, p, &t);
 	if (!r)
 		r = sequences_replay(s, p, p->next_offset, INT64_MAX, &t);
-	s->disk->nowait = nowait;
 	if (!r)
 		r = sequences_merge(&t, &other);
 	if (!r) {

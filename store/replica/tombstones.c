@@ -4,8 +4,6 @@
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 
-#include <errno.h>
-
 static int find_end(struct plog *p, int64_t from, bool only_purged, int64_t *ret)
 {
 	for (uint32_t i = p->seg_cnt ? plog_seg_of_offset(p, from) : 0; i < p->seg_cnt; i++) {

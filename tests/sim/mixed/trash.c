@@ -495,14 +495,14 @@ static int is_left_over(void *ctx, const char *dir)
 	/* The broker keeps an empty directory whose topic ID was lost in a power failure. */
 	if (!strchr(dir + strlen(home), '.') &&
 	    (metadata_find_home(script_metadata(simcluster_now()), home) ||
-	     (store_get_owner(host->store, dir, id, &partition) == -ENOENT &&
+	     (files_get_owner(host->store->disk, dir, id, &partition) == -ENOENT &&
 	      !disk_list(host->disk, dir, has_data, &(struct directory){ host->disk, dir }))))
 		return 0;
 	/* If such a directory has values, the broker must have reported it. */
 	snprintf(warning, sizeof(warning),
 		 "broker %u  WARN %s: this directory belongs to no partition", host->options->node,
 		 dir);
-	if (store_get_owner(host->store, dir, id, &partition) == -ENOENT &&
+	if (files_get_owner(host->store->disk, dir, id, &partition) == -ENOENT &&
 	    script_saw(simcluster_now(), warning))
 		return 0;
 	simcluster_note(simcluster_now(), "trash", "the directory %s remains", dir);
