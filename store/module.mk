@@ -31,7 +31,8 @@ store_SRC := events.c files.c part_table.c saving.c snapshot.c store.c texts.c j
 	jobs/cleaning.c jobs/delete.c jobs/descriptors.c jobs/erase.c jobs/indexing.c \
 	jobs/packing.c jobs/placeholder.c jobs/repair.c jobs/repair_schedule.c jobs/retention.c \
 	jobs/scrubbing.c jobs/sequences_job.c jobs/upkeep.c journal/backlog.c journal/checkpoint.c \
-	journal/journal.c journal/journaling.c journal/spooling.c journal/stall.c journal/sync.c \
+	journal/checkpointing.c journal/journal.c journal/journaling.c journal/spooling.c \
+	journal/stall.c journal/sync.c \
 	recovery/kept.c recovery/opening.c recovery/recovery.c recovery/recovery_debts.c \
 	recovery/recovery_dirs.c recovery/recovery_replay.c recovery/settle.c recovery/unopened.c
 store_USES := lib/record lib/disk store/log store/replica

@@ -63,20 +63,23 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	d->relieve = store_relieve;
 	d->relieve_ctx = s;
 	s->config = *config;
+	s->journal.store = s->checkpoint.store = s->sync.store = s->backlog.store = s;
+	s->spooling.store = s->stall.store = s;
 	s->horizon_ms = INT64_MAX;
-	s->lock_fd = s->old_lock_fd = s->make_fd = s->ckpt_fd = s->debt_fd = -1;
-	s->ckpt_growth.fd = s->spooling.fd = -1;
+	s->journal.fd = s->journal.old_fd = s->journal.creation.fd = s->checkpoint.fd = s->debt_fd =
+		-1;
+	s->checkpoint.growth.fd = s->spooling.fd = -1;
 	list_init(&s->parts);
-	list_init(&s->want);
-	list_init(&s->points);
-	list_init(&s->writing);
-	list_init(&s->sync_queue);
-	list_init(&s->sync_late);
-	list_init(&s->journaled);
+	list_init(&s->journal.want);
+	list_init(&s->journal.points);
+	list_init(&s->journal.writing);
+	list_init(&s->sync.queue);
+	list_init(&s->sync.late);
+	list_init(&s->journal.parts);
 	list_init(&s->raising);
 	list_init(&s->sequences.queue);
-	list_init(&s->dirty);
-	list_init(&s->unsynced);
+	list_init(&s->backlog.dirty);
+	list_init(&s->sync.unsynced);
 	list_init(&s->descriptors.written);
 	list_init(&s->owing);
 	list_init(&s->gone);
@@ -85,12 +88,9 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	list_init(&s->notes);
 	list_init(&s->free_notes);
 	key_pool_init(&s->indexing.pool);
-	buf_init(&s->ckpt_buf);
-	buf_init(&s->unswept);
-	buf_init(&s->removed);
 	s->cache = batch_cache_new();
-	s->scratch = malloc(JOURNAL_FSYNC_MAX);
-	if (!s->scratch || !s->cache) {
+	s->journal.scratch = malloc(JOURNAL_FSYNC_MAX);
+	if (!s->journal.scratch || !s->cache) {
 		store_free(s);
 		return NULL;
 	}
@@ -115,11 +115,11 @@ void store_free(struct store *s)
 {
 	if (!s)
 		return;
-	spooling_detach(s);
+	spooling_detach(&s->spooling);
 	s->disk->relieve = NULL;
 	s->disk->is_limited = s->disk->is_congested = false;
 	for (unsigned i = 0; i < STORE_WRITE_OUTS; i++)
-		segment_unref(s->outs[i].seg);
+		segment_unref(s->backlog.outs[i].seg);
 	cleaner_free(s->clean.cleaner);
 	free(s->erasure.keys.v);
 	packing_free(s->clean.packing);
@@ -136,24 +136,24 @@ void store_free(struct store *s)
 	if (s->debt_mem)
 		disk_unmap(s->disk, s->debt_mem, DEBT_FILE_LEN);
 	fd_free(s, s->debt_fd);
-	fd_free(s, s->ckpt_fd);
-	fd_free(s, s->ckpt_growth.fd);
-	fd_free(s, s->make_fd);
-	fd_free(s, s->old_lock_fd);
+	fd_free(s, s->checkpoint.fd);
+	fd_free(s, s->checkpoint.growth.fd);
+	fd_free(s, s->journal.creation.fd);
+	fd_free(s, s->journal.old_fd);
 	/* Last: it is the lock. */
-	fd_free(s, s->lock_fd);
-	journal_fini(&s->journal);
+	fd_free(s, s->journal.fd);
+	journal_fini(&s->journal.ring);
 	for (size_t i = 0; i < ARRAY_CNT(s->savings); i++)
 		buf_fini(&s->savings[i].data);
-	buf_fini(&s->ckpt_buf);
+	buf_fini(&s->checkpoint.buf);
 	buf_fini(&s->deletion.topics);
 	buf_fini(&s->deletion.names);
 	buf_fini(&s->unswept);
 	buf_fini(&s->removed);
 	key_pool_fini(&s->indexing.pool);
 	batch_cache_free(s->cache);
-	free(s->zeros);
-	free(s->scratch);
+	free(s->journal.creation.zeros);
+	free(s->journal.scratch);
 	hash_table_fini(&s->table);
 	free(s);
 }
@@ -238,14 +238,14 @@ void store_appended(struct store *s, struct plog *p, size_t len)
 
 	s->spooling.append_cnt += p->config.may_spool;
 	part->dirty_bytes += len;
-	s->dirty_total += len;
+	s->backlog.dirty_bytes += len;
 	s->space_bytes += len;
 	s->space_left -= MIN(s->space_left, len + STORE_SPACE_SLACK);
 	if (list_is_empty(&part->dirty_link)) {
 		part->dirty_base = p->segs[p->seg_cnt - 1]->base_offset;
-		list_put(&s->dirty, &part->dirty_link);
+		list_put(&s->backlog.dirty, &part->dirty_link);
 	}
-	sync_later(s, part, len);
+	sync_later(&s->sync, part, len);
 	allocation_on_append(s, p, len);
 	if (!plog_owes(p)) {
 		if (!list_is_empty(&p->debt_link))
@@ -421,9 +421,9 @@ static void store_drain(struct store *s)
 		if (store_opening_on_disk(s, req))
 			continue;
 		/* The last checkpoint must not overwrite the only valid slot of a new file. */
-		if (req == &s->ckpt_req && ckpt_end_growth(s))
-			s->ckpt_sequence++;
-		if (req->res < 0 && req != &s->make_req && req->op != DISK_OP_READ)
+		if (req == &s->checkpoint.req && ckpt_end_growth(&s->checkpoint))
+			s->checkpoint.sequence++;
+		if (req->res < 0 && req != &s->journal.creation.req && req->op != DISK_OP_READ)
 			store_fail(s, (int)req->res, "sync", "in-flight writes");
 	}
 }
@@ -439,7 +439,7 @@ int store_close(struct store *s)
 		scrub_end(s);
 	segment_unhold(s->scrub.again);
 	s->scrub.again = NULL;
-	err = s->failed ? -EIO : spooling_stop(s) ?: clean_stop(s);
+	err = s->failed ? -EIO : spooling_stop(&s->spooling) ?: clean_stop(s);
 	PART_FOREACH(part, &s->parts, all) {
 		s->disk->round++; /* nobody holds a descriptor of the one before */
 		if (part->plog && !err)
@@ -461,7 +461,7 @@ int store_close(struct store *s)
 	if (!err)
 		err = disk_sync_dir(s->disk, ".");
 	if (!err)
-		err = ckpt_write_now(s);
+		err = ckpt_write_now(&s->checkpoint);
 	if (!err && s->debt_mem)
 		err = disk_fsync(s->disk, s->debt_fd);
 	if (!err)
@@ -478,8 +478,9 @@ void store_stats(const struct store *s, struct store_stats *ret)
 {
 	*ret = s->stats;
 	ret->damaged += batch_cache_damage(s->cache)->untold_cnt;
-	ret->journal_bytes = s->ring == RING_ON ? s->journal.block_cnt * JOURNAL_BLOCK : 0;
-	ret->journal_used = s->ring == RING_ON ? journal_used(&s->journal) : 0;
+	ret->journal_bytes =
+		s->journal.state == RING_ON ? s->journal.ring.block_cnt * JOURNAL_BLOCK : 0;
+	ret->journal_used = s->journal.state == RING_ON ? journal_used(&s->journal.ring) : 0;
 	ret->total_bytes = s->space.total_bytes;
 	ret->free_bytes = s->space.free_bytes;
 	ret->total_inodes = s->space.total_inodes;

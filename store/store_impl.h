@@ -2,21 +2,6 @@
  * The inside of the store, shared by store.c, unopened.c, delete.c, files.c, recovery.c, kept.c,
  * sync.c, journaling.c, retention.c, upkeep.c, cleaning.c and copy.c. Nobody else includes this.
  *
- * What a partition's fsync goes through (enum fsync_state):
- *
- *            store_fsync            kick: small              write done
- *   F_IDLE ---------------> F_WANT -----------> F_WRITE ---------------------+
- *     ^                       |  kick: large, no ring, new segment           |
- *     |                       +-----------> F_PLACE ---> F_POINT -> F_WRITE -+
- *     |                                     in place     room in             |
- *     |                                     done         the ring            |
- *     +--------------- no ring or full: <---+                                |
- *     +----------------------------------------------------------------------+
- *                        (those who came meanwhile: F_WANT again)
- *
- * A sync in place (part->syncing) is a walk over the segments that are not stable, one request
- * after the other; it serves F_PLACE, the ring's start, retention and shutdown alike.
- *
  * Raising a log start (enum raise_state): R_SYNC (in place) -> R_SEQUENCES (sequences_job.c) ->
  * R_CKPT_WAIT -> R_CKPT (on its way) -> R_FORGET (waits for the ring) -> R_FORGET_WRITE ->
  * plog_raise_start(). Of a partition that is to be cleaned (part->cleaning) the start stays, and
@@ -28,8 +13,12 @@
 #include "lib/base/sentence.h"
 #include "lib/base/table.h"
 #include "lib/record/erased.h"
-#include "store/journal/checkpoint.h"
-#include "store/journal/journal.h"
+#include "store/journal/backlog.h"
+#include "store/journal/checkpointing.h"
+#include "store/journal/journaling.h"
+#include "store/journal/spooling.h"
+#include "store/journal/stall.h"
+#include "store/journal/sync.h"
 #include "store/log/cleaner.h"
 #include "store/log/damage.h"
 #include "store/log/segment.h"
@@ -46,30 +35,8 @@
 #define STORE_SPACE_BYTES (16U * MIB)
 /* An append may take this much beyond its length: blocks for a directory and new files. */
 #define STORE_SPACE_SLACK (16U * KIB)
-/* Least reserve, and by how much more must be free before writing goes on: 1/8 of the reserve. */
-#define STORE_RESERVE_MIN (64U * MIB)
 /* Logs that helper threads recover at one time. Each waits for several syncs. */
 #define STORE_OPENINGS_MAX 16U
-/* Partitions that the background syncs at one time, unless the journal's space is needed. */
-#define STORE_SYNCS_BACKGROUND 2U
-/*
- * A small sync in place mostly waits for the drive's flush, which concurrent syncs share, so many
- * run at once. Large ones would only compete with the journal for bandwidth: one runs per core, but
- * at least STORE_SYNCS_LARGE. All others wait in store.sync_queue, where they block no thread.
- */
-#define STORE_SYNC_SMALL_BYTES (256U * KIB)
-#define STORE_SYNCS_SMALL 40U
-#define STORE_SYNCS_LARGE 4U
-/* Stretches of one fsync: two files each of three segments; more go in place. */
-#define STORE_STRETCH_MAX 6U
-/* Bytes of the ring that are zeroed by one request. */
-#define STORE_ZERO_BYTES (1024U * 1024U)
-/*
- * What nobody asks an fsync for is synced in place at STORE_UNSYNCED_MS, or at so many bytes, so
- * that recovery has little to read and descriptors can be closed. A roll counts as many bytes as a
- * sixteenth.
- */
-#define STORE_UNSYNCED_BYTES (256U * MIB)
 /* The same of what is copied out of cleaned segments. */
 #define STORE_CLEANED_BYTES (4U * MIB)
 /* Partitions from which on a stop has the file system write out all of them at once. */
@@ -78,10 +45,6 @@
  * not worth the helper threads. */
 #define STORE_BATCH_MAX 64U
 #define STORE_BATCH_MIN 8U
-/* Write-outs under way at one time. */
-#define STORE_WRITE_OUTS 8U
-/* A checkpoint is due this long after something was synced that it does not tell. */
-#define STORE_CHECKPOINT_AGE_MS 5000
 /* A step of the wall clock against the other one that is told. */
 #define STORE_CLOCK_JUMP_MS 2000
 /* After a jump forward the clock counts for what expires when it has been steady for so long. */
@@ -103,7 +66,6 @@ struct store_note {
 	unsigned asks;	/* that it waits for; see retention.c */
 };
 
-enum fsync_state { F_IDLE, F_WANT, F_WRITE, F_PLACE, F_POINT };
 enum raise_state { R_NONE, R_SYNC, R_SEQUENCES, R_CKPT_WAIT, R_CKPT, R_FORGET, R_FORGET_WRITE };
 
 /* What a log is made ready for by the states of a raised start. */
@@ -138,7 +100,7 @@ struct part {
 	struct list opening_link;  /* in store->opening meanwhile */
 
 	enum fsync_state fsync;
-	struct list fsync_link;	   /* in store->want, ->points or ->writing, as fsync says */
+	struct list fsync_link;	   /* in the list of store->journal that fsync names */
 	struct list next, carried; /* notes: those who wait; those of them who are on their way */
 	struct plog_point target;  /* what is on its way */
 
@@ -147,10 +109,10 @@ struct part {
 	bool has_unsynced_cut; /* the running sync makes a truncation durable */
 
 	bool syncing, sync_again;
-	bool is_sync_large;	/* which entry of store.sync_req_cnt has its request */
+	bool is_sync_large;	/* which entry of sync.req_cnt has its request */
 	bool closes_after_sync; /* because descriptors are scarce */
-	struct list sync_link;	/* in store->sync_queue while it waits for a free request, in
-				 * ->sync_late while there is no room for a description */
+	struct list sync_link;	/* in store->sync.queue while it waits for a free request, in
+				 * ->sync.late while there is no room for a description */
 	struct plog_point sync_target;
 	int64_t sync_base;	  /* segments below are done */
 	struct segment *sync_seg; /* referred to while its request is under way */
@@ -160,17 +122,17 @@ struct part {
 	uint64_t ring_first, ring_last; /* blocks with entries not stable in place; NO_BLOCK */
 	uint64_t ring_named;		/* the last block that speaks of it at all; NO_BLOCK */
 	struct kept_part *kept;		/* what the next process is told of it; or NULL */
-	struct list ring_link;		/* in store->journaled */
+	struct list ring_link;		/* in store->journal.parts */
 
 	/* The backlog: not submitted yet, in a write-out, and in a sync. */
 	uint64_t dirty_bytes, out_bytes, sync_bytes;
 	int64_t dirty_base; /* the first segment with dirty_bytes */
 	struct list dirty_link;
 
-	struct list
-		unsynced_link; /* in store->unsynced while something was appended since a sync */
-	int64_t unsynced_ms;   /* mono: since when; INT64_MIN: it is much */
-	int64_t unsynced_base; /* the segment that was appended to last */
+	struct list unsynced_link; /* in store->sync.unsynced while something was appended since a
+				      sync */
+	int64_t unsynced_ms;	   /* mono: since when; INT64_MIN: it is much */
+	int64_t unsynced_base;	   /* the segment that was appended to last */
 	uint64_t unsynced_bytes;
 	struct list written_link; /* in store->descriptors.written */
 
@@ -215,9 +177,6 @@ static inline struct part *part_at(const struct list *head, struct list *node, s
 	     p && (next_ = part_at(head, p->link.next, offsetof(struct part, link)), true);        \
 	     p = next_)
 
-/* Growth of the ring file. RING_MARK: it is there, and the checkpoint is to say so. */
-enum ring_state { RING_NONE, RING_WANTED, RING_ZEROS, RING_HEAD, RING_DIR, RING_MARK, RING_ON };
-
 /* The background work of delete.c. */
 struct deletion {
 	struct buf topics; /* the deleted topics that have directories left to rename */
@@ -242,14 +201,6 @@ struct saving {
 	int err;
 };
 
-/* A checkpoint that a helper thread writes to a new, larger file. */
-struct ckpt_growth {
-	size_t slot_len;   /* 0: none is in flight */
-	size_t failed_len; /* this length is not tried again before it is needed */
-	int fd;		   /* of the new file once it has its name, or -1 */
-	int sync_err;
-};
-
 struct store {
 	struct disk *disk; /* borrowed */
 	struct store_config config;
@@ -261,41 +212,9 @@ struct store {
 	bool kept_is_full;
 	uint32_t kept_hint; /* no place below is free */
 
-	bool lock_direct;	  /* and was opened for direct writes */
-	int lock_fd, old_lock_fd; /* the journal's descriptor; -1 */
-	enum ring_state ring;
-	uint64_t ring_seed; /* what checkpoints say: of the ring that may hold something; 0: none */
-	struct journal journal;
-	struct journal_head ring_head; /* of the ring that was begun last */
-	struct disk_req ring_reqs[2];
-	bool ring_half;		   /* one of two pieces is on disk */
-	unsigned ring_pending;	   /* requests of the write under way */
-	unsigned ring_unsubmitted; /* of them, the last ones, that the disk had no room for yet */
-	int make_fd;
-	uint64_t make_pos, ring_blocks;
-	void *zeros; /* owned while the ring is being made */
-	struct disk_req make_req;
-	struct journal_head make_head; /* a helper thread owns these two in RING_HEAD */
-	int make_err;
-	uint8_t *scratch; /* JOURNAL_FSYNC_MAX bytes on their way into the journal; owned */
-
-	int64_t large_paid_ms; /* mono: the large pieces in the journal have used their allowance
-				  until then */
-
-	int ckpt_fd;
-	uint64_t ckpt_sequence, incarnation;
+	uint64_t incarnation;
 	uint32_t marker_epoch; /* see log/marker.h */
-	size_t ckpt_slot_len;
-	unsigned ckpt_file; /* rises when the file is replaced */
-	struct buf ckpt_buf;
-	struct disk_req ckpt_req;
-	struct ckpt_growth ckpt_growth;
-	bool ckpt_busy, ckpt_wanted;
-	bool ckpt_held; /* one was there at the start: who is not in it was empty then */
-	unsigned ckpt_req_file;
-	uint64_t ckpt_start; /* ring start that it makes possible */
-	uint64_t ckpt_ring;  /* the ring seed that it tells */
-	int64_t ckpt_due_ms; /* mono; 0: nothing new to tell */
+	bool ckpt_held;	       /* one was there at the start: who is not in it was empty then */
 
 	struct batch_cache *cache; /* shared by all logs; owned */
 	struct debt_table debts;
@@ -307,21 +226,8 @@ struct store {
 	uint32_t part_cnt, plog_cnt;
 	uint32_t unmade_cnt; /* of part_cnt; no checkpoint knows them */
 	struct list parts;
-	struct list want, points, writing, journaled, raising, dirty, owing, gone, opening;
+	struct list raising, owing, gone, opening;
 	unsigned opening_cnt;
-	struct list sync_queue, sync_late;
-	int64_t sync_late_ms;	  /* not before */
-	struct list unsynced;	  /* by age */
-	unsigned syncs;		  /* parts that are syncing */
-	unsigned sync_req_cnt[2]; /* their small and their large requests in flight */
-	bool background;
-	bool is_background_awaited; /* by a truncation or a deletion */
-	uint64_t background_block;
-
-	struct {
-		struct disk_req req;
-		struct segment *seg; /* referred to while the request is under way; NULL: idle */
-	} outs[STORE_WRITE_OUTS];
 
 	struct {
 		struct part *part;	 /* being cleaned; NULL: none */
@@ -354,11 +260,6 @@ struct store {
 		bool is_unsubmitted; /* the disk's queue was full */
 		bool has_unsynced;   /* some part has has_unsynced_sequences */
 	} sequences;
-
-	struct {
-		int64_t due_ms; /* mono: the next check */
-		bool is_stalled;
-	} stall;
 
 	struct {
 		struct disk_req req;
@@ -410,14 +311,14 @@ struct store {
 		bool wants_turn; /* an erasure has found the cleaner busy */
 	} erasure;
 
-	struct {
-		int fd;
-		void *mem; /* the mapping behind disk->spool */
-		size_t len;
-		uint32_t append_cnt;		       /* since counted_ms */
-		uint64_t burst_cnt;		       /* in consecutive busy periods */
-		int64_t counted_ms, busy_ms, retry_ms; /* mono */
-	} spooling;
+	/* The parts. Each has a pointer back to the store. */
+	struct journaling journal;
+	struct checkpointing checkpoint;
+	struct syncing sync;
+	struct backlog backlog;
+	struct spooling spooling;
+	struct stall stall;
+	/* End of the parts. */
 
 	struct saving savings[STORE_SAVE_CNT];
 	struct list notes, free_notes;
@@ -444,9 +345,6 @@ struct store {
 	uint64_t space_left;	 /* what appends may still take before statfs is asked again */
 	struct disk_space space;
 	bool space_full;
-	uint64_t dirty_total, submitted_total; /* the backlog of all parts */
-	bool has_backlog_waiters;
-	int64_t backlog_report_ms;     /* mono: no report before that */
 	char open_fault[SENTENCE_MAX]; /* of store_open_fault() */
 	struct buf unswept;	       /* the directories that belong to no partition (delete.c) */
 	bool is_swept;
@@ -454,14 +352,6 @@ struct store {
 	bool keeps_dropped, has_dropped; /* dropped.h */
 	struct store_stats stats;
 };
-
-/* backlog.c */
-/* Moves the part's dirty bytes to one of its counts of submitted bytes, and later clears that. */
-void backlog_submit(struct store *s, struct part *part, uint64_t *bytes);
-void backlog_complete(struct store *s, uint64_t *bytes);
-void backlog_drop(struct store *s, struct part *part);
-/* Sends STORE_DRAINED if a writer waits. */
-void backlog_wake(struct store *s);
 
 /* jobs/ */
 void allocation_on_append(struct store *s, struct plog *p, size_t len);
@@ -477,22 +367,6 @@ void erasure_on_rewritten(struct store *s);
 /* indexing.c */
 void indexing_tick(struct store *s);
 int64_t indexing_deadline(const struct store *s);
-
-/* spooling.c */
-/* Completes the segment files with what an earlier process has spooled. */
-MUST_CHECK int spooling_recover(struct store *s, struct store_open_report *rep);
-void spooling_tick(struct store *s);
-int64_t spooling_deadline(const struct store *s);
-/* Writes all spooled bytes, and removes the file. */
-MUST_CHECK int spooling_stop(struct store *s);
-/* The same if the file can have bytes of this log. */
-MUST_CHECK int spooling_forget(struct store *s, const struct plog *p);
-/* Leaves the spooled bytes to the next process. */
-void spooling_detach(struct store *s);
-
-/* stall.c */
-void stall_tick(struct store *s);
-int64_t stall_deadline(const struct store *s);
 
 /* delete.c */
 void deletion_tick(struct store *s);
@@ -670,44 +544,6 @@ void store_opening_free(struct opening *o);
 int store_delete_dir(struct store *s, const char *dir, const uint8_t topic_id[16],
 		     uint32_t partition, struct part *part);
 
-/* sync.c: in place, and the checkpoint */
-void sync_begin(struct store *s, struct part *part);
-void sync_on_disk(struct store *s, struct part *part);
-void sync_pump(struct store *s);
-typedef bool store_part_fn(void *ctx, const struct part *part);
-/* Syncs the unsynced segments of the chosen open logs, or of all if is_chosen is NULL, many at a
- * time. The caller syncs the data directory, and any segment that is still unsynced. Blocking. */
-MUST_CHECK int sync_segments(struct store *s, store_part_fn *is_chosen, void *ctx);
-/* Tries again what found no room for a description. */
-void sync_late(struct store *s);
-void fsync_answer(struct store *s, struct part *part);
-void part_synced(struct store *s, struct part *part, const struct plog_point *point);
-void ckpt_begin(struct store *s);
-void ckpt_on_disk(struct store *s);
-MUST_CHECK int ckpt_write_now(struct store *s);
-/* Makes room for one more partition. It blocks only if the background growth is late. */
-MUST_CHECK int ckpt_reserve(struct store *s);
-/* Call when ckpt_req is complete. Returns true if it has replaced the file. */
-bool ckpt_end_growth(struct store *s);
-
-/* journaling.c */
-void journal_kick(struct store *s);
-void journal_on_disk(struct store *s);
-void ring_make_step(struct store *s);
-void ring_step(struct store *s);
-/* Whether the space that the background frees is needed soon. */
-bool ring_is_urgent(const struct store *s);
-/* Starts the next step that moves journal.usable past this block. */
-void ring_release(struct store *s, uint64_t block);
-/* In place of a write, overwrites up to cnt unused blocks from this slot. Returns their number. */
-unsigned ring_zero(struct store *s, uint64_t slot, unsigned cnt);
-/* old: the ring that it takes the place of; zeros: none. */
-MUST_CHECK int ring_begin(struct store *s, int fd, uint64_t block_cnt,
-			  const struct journal_head *old);
-/* Begins the ring anew while it is in use: no entry is read again. All that they are about is
- * stable in place, the checkpoint says so, and no write of the ring is under way. Blocking. */
-MUST_CHECK int ring_renew(struct store *s);
-
 /* cleaning.c */
 void clean_tick(struct store *s);
 /* When clean_tick() wants to be called. */
@@ -825,10 +661,6 @@ void idle_tick(struct store *s);
 bool store_relieve(void *ctx);
 
 /* upkeep.c */
-/* After an append of len bytes: the partition is synced in place one day, asked or not. */
-void sync_later(struct store *s, struct part *part, size_t len);
-/* Begins the syncs that are due by that. */
-void sync_aged(struct store *s);
 void raise_step(struct store *s, struct part *part);
 MUST_CHECK int space_check(struct store *s);
 /* The same for a copy, which may take half of the reserve. */

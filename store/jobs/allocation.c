@@ -83,13 +83,13 @@ void allocation_on_disk(struct store *s)
 {
 	s->allocation.is_running = false;
 	s->allocation.log = NULL;
-	backlog_wake(s);
+	backlog_wake(&s->backlog);
 }
 
 bool store_is_allocating(struct store *s, const struct plog *p)
 {
 	if (!p || s->allocation.log != p)
 		return false;
-	s->has_backlog_waiters = true;
+	s->backlog.has_waiters = true;
 	return true;
 }

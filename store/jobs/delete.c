@@ -73,7 +73,7 @@ static void part_delete(struct store *s, struct part *part)
 	part->raise = R_NONE;
 	sequences_job_cancel(s, part);
 	clean_deleted(s, part);
-	backlog_drop(s, part);
+	backlog_drop(&s->backlog, part);
 	if (part->plog) {
 		list_remove(&part->plog->debt_link);
 		plog_keys_detach(part->plog);

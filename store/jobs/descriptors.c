@@ -127,7 +127,7 @@ bool store_relieve(void *ctx)
 	if (cnt || search(s, UINT32_MAX))
 		return true;
 	/* Pending batch metadata can be written after a log has left the list above. */
-	LIST_FOREACH(node, &s->unsynced) {
+	LIST_FOREACH(node, &s->sync.unsynced) {
 		cnt += sync_and_close(s, LIST_ENTRY(node, struct part, unsynced_link));
 		if (cnt >= 2 * BLOCKING_SYNCS)
 			break;

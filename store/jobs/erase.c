@@ -176,7 +176,7 @@ bool store_is_opening_logs(const struct store *s)
 /* A journal that was turned off still has its contents. The checkpoint no longer refers to it. */
 static void truncate_unused(struct store *s)
 {
-	int err = disk_truncate(s->disk, s->lock_fd, 0);
+	int err = disk_truncate(s->disk, s->journal.fd, 0);
 
 	if (err)
 		LOG_AT(LOG_WARN, "journal", err, "cannot erase purged records");
@@ -185,15 +185,15 @@ static void truncate_unused(struct store *s)
 
 void erasure_tick(struct store *s)
 {
-	const struct journal *j = &s->journal;
+	const struct journal *j = &s->journal.ring;
 	const int64_t cnt = (int64_t)j->block_cnt;
 	int64_t at;
 
 	if (s->erasure.has_spooled)
-		s->erasure.has_spooled = spooling_stop(s);
-	if (s->erasure.is_wanted && s->ring == RING_NONE)
+		s->erasure.has_spooled = spooling_stop(&s->spooling);
+	if (s->erasure.is_wanted && s->journal.state == RING_NONE)
 		truncate_unused(s);
-	if (!s->erasure.is_wanted || s->ring != RING_ON || s->ring_pending)
+	if (!s->erasure.is_wanted || s->journal.state != RING_ON || s->journal.pending_cnt)
 		return;
 	/* A renewed ring starts again at its first block. */
 	if (s->erasure.seed != j->seed) {
@@ -209,13 +209,13 @@ void erasure_tick(struct store *s)
 	if (!s->erasure.is_wanted)
 		return;
 	if ((int64_t)j->usable < s->erasure.end_block) {
-		ring_release(s, (uint64_t)s->erasure.end_block - 1);
+		ring_release(&s->journal, (uint64_t)s->erasure.end_block - 1);
 		return;
 	}
 	/* Zeros and fsyncs take turns. */
-	s->erasure.has_zeroed = !s->erasure.has_zeroed || list_is_empty(&s->want);
+	s->erasure.has_zeroed = !s->erasure.has_zeroed || list_is_empty(&s->journal.want);
 	if (s->erasure.has_zeroed)
 		s->erasure.next_block =
-			at + ring_zero(s, (uint64_t)((at + cnt) % cnt),
+			at + ring_zero(&s->journal, (uint64_t)((at + cnt) % cnt),
 				       (unsigned)MIN(s->erasure.end_block - at, ZERO_BLOCKS));
 }

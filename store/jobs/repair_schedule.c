@@ -203,7 +203,7 @@ int store_mend(struct store *s, struct plog *p, int64_t offset, const void *data
 	err = s->failed ? -EIO : plog_mend(p, offset, data, len);
 	/* A failed write may have changed the file too. */
 	if (!s->failed && err != -ERANGE && err != -EBADMSG)
-		sync_begin(s, store_part_of(p));
+		sync_begin(&s->sync, store_part_of(p));
 	/* If the batches differ, compaction has changed one of them. */
 	if (!err || (err == -ERANGE && !copy_reader_init(&reader, data, len) &&
 		     reader.from <= offset && reader.next > offset))

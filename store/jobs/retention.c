@@ -269,7 +269,7 @@ void raise_begin(struct store *s, struct part *part, int64_t offset, uint64_t po
 	part->raise_pos = pos;
 	part->raise = R_SYNC;
 	list_put(&s->raising, &part->raise_link);
-	sync_begin(s, part);
+	sync_begin(&s->sync, part);
 }
 
 /* Returns false if the check must be repeated after a read in the background. */

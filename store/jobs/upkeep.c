@@ -101,7 +101,7 @@ int store_fsync(struct store *s, struct plog *p, int64_t now_ms, uint64_t token)
 	list_put(&part->next, &n->link);
 	if (part->fsync == F_IDLE) {
 		part->fsync = F_WANT;
-		list_put(&s->want, &part->fsync_link);
+		list_put(&s->journal.want, &part->fsync_link);
 	}
 	return -EINPROGRESS;
 }
@@ -111,7 +111,7 @@ static void sync_early(struct store *s)
 {
 	struct list *written = &s->descriptors.written;
 
-	while (s->descriptors.early_cnt && s->syncs < STORE_SYNCS_BACKGROUND && !s->failed) {
+	while (s->descriptors.early_cnt && s->sync.cnt < STORE_SYNCS_BACKGROUND && !s->failed) {
 		struct part *part;
 
 		if (list_is_empty(written)) {
@@ -122,7 +122,7 @@ static void sync_early(struct store *s)
 		s->descriptors.early_cnt--;
 		list_remove(&part->written_link);
 		part->closes_after_sync = true;
-		sync_begin(s, part);
+		sync_begin(&s->sync, part);
 	}
 }
 
@@ -141,26 +141,11 @@ void store_kick(struct store *s)
 {
 	s->disk->round++;
 	tell_damage(s);
-	if (!list_is_empty(&s->sync_queue))
-		sync_pump(s);
-	if (s->ring_unsubmitted || !list_is_empty(&s->want) || !list_is_empty(&s->points) ||
-	    !list_is_empty(&s->raising))
-		journal_kick(s);
-}
-
-static bool out_on_disk(struct store *s, struct disk_req *req)
-{
-	for (unsigned i = 0; i < STORE_WRITE_OUTS; i++) {
-		if (req != &s->outs[i].req)
-			continue;
-		backlog_complete(s, &((struct part *)req->ctx)->out_bytes);
-		segment_unref(s->outs[i].seg);
-		s->outs[i].seg = NULL;
-		if (req->res < 0)
-			store_fail(s, (int)req->res, "write-out", "a segment");
-		return true;
-	}
-	return false;
+	if (!list_is_empty(&s->sync.queue))
+		sync_pump(&s->sync);
+	if (s->journal.unsubmitted_cnt || !list_is_empty(&s->journal.want) ||
+	    !list_is_empty(&s->journal.points) || !list_is_empty(&s->raising))
+		journal_kick(&s->journal);
 }
 
 void store_on_disk(struct store *s, struct disk_req *req)
@@ -169,21 +154,16 @@ void store_on_disk(struct store *s, struct disk_req *req)
 	s->reqs_under_way--;
 	if (s->cuts.has_waiters) {
 		s->cuts.has_waiters = false;
-		s->has_backlog_waiters = true;
-		backlog_wake(s);
+		s->backlog.has_waiters = true;
+		backlog_wake(&s->backlog);
 	}
-	if (req == &s->ring_reqs[0] || req == &s->ring_reqs[1]) {
-		/* A piece that is not submitted yet holds the count up. */
-		if (s->ring_pending == 2 && !s->ring_half) {
-			s->ring_half = true;
+	if (req == &s->journal.reqs[0] || req == &s->journal.reqs[1]) {
+		if (!journal_on_disk(&s->journal))
 			return;
-		}
-		s->ring_half = false;
-		journal_on_disk(s);
-	} else if (req == &s->ckpt_req) {
-		ckpt_on_disk(s);
-	} else if (req == &s->make_req) {
-		ring_make_step(s);
+	} else if (req == &s->checkpoint.req) {
+		ckpt_on_disk(&s->checkpoint);
+	} else if (req == &s->journal.creation.req) {
+		ring_make_step(&s->journal);
 	} else if (req == &s->deletion.req) {
 		deletion_on_disk(s);
 	} else if (req == &s->clean.req) {
@@ -202,11 +182,11 @@ void store_on_disk(struct store *s, struct disk_req *req)
 		s->cuts.synced = s->cuts.submitted;
 		if (req->res < 0)
 			store_fail(s, (int)req->res, "fsync", "debts or the data directory");
-	} else if (!out_on_disk(s, req) && !saving_on_disk(s, req) &&
+	} else if (!backlog_on_disk(&s->backlog, req) && !saving_on_disk(s, req) &&
 		   !store_opening_on_disk(s, req)) {
-		sync_on_disk(s, req->ctx);
-		ring_step(s);
-		sync_aged(s);
+		sync_on_disk(&s->sync, req->ctx);
+		ring_step(&s->journal);
+		sync_aged(&s->sync);
 		sync_early(s);
 	}
 	asks_step(s);
@@ -225,10 +205,10 @@ void raise_step(struct store *s, struct part *part)
 	switch (part->raise) {
 	case R_SEQUENCES:
 		part->raise = R_CKPT_WAIT;
-		ckpt_begin(s);
+		ckpt_begin(&s->checkpoint);
 		return;
 	case R_CKPT:
-		if (s->ring == RING_ON) {
+		if (s->journal.state == RING_ON) {
 			part->raise = R_FORGET;
 			return;
 		}
@@ -295,89 +275,6 @@ static void describe_due(struct store *s)
 	}
 }
 
-/* If this fails, the part's next sync writes the bytes. */
-static void write_out_one(struct store *s, struct part *part, struct segment *seg, unsigned slot)
-{
-	struct disk_req *req = &s->outs[slot].req;
-
-	*req = (struct disk_req){ .op = DISK_OP_WRITE_OUT,
-				  .fd = seg ? segment_fd(seg, SEGMENT_DATA) : -EBADF };
-	if (req->fd < 0 || store_submit(s, req, part)) {
-		backlog_drop(s, part);
-		return;
-	}
-	/* The reference also keeps the part. */
-	segment_ref(seg);
-	s->outs[slot].seg = seg;
-	backlog_submit(s, part, &part->out_bytes);
-}
-
-static void write_out(struct store *s)
-{
-	for (unsigned i = 0; i < STORE_WRITE_OUTS && s->dirty_total > s->config.dirty_bytes_max;
-	     i++) {
-		struct part *part = LIST_ENTRY(s->dirty.next, struct part, dirty_link);
-		const struct plog *p = part->plog;
-		struct segment *seg = p->seg_cnt ? p->segs[p->seg_cnt - 1] : NULL;
-
-		if (s->outs[i].seg)
-			continue;
-		list_remove(&part->dirty_link);
-		list_put(&s->dirty, &part->dirty_link);
-		/* One log must not occupy all helper threads. */
-		if (part->syncing || part->out_bytes)
-			continue;
-		/* A write-out covers only one segment. */
-		if (!s->config.backlog_bytes_max || !seg || seg->base_offset == part->dirty_base)
-			write_out_one(s, part, seg, i);
-		else if (s->syncs < STORE_SYNCS_BACKGROUND)
-			sync_begin(s, part);
-	}
-}
-
-/* Where much is unsynced, it goes first. */
-void sync_later(struct store *s, struct part *part, size_t len)
-{
-	const struct plog *p = part->plog;
-	int64_t base = p->segs[p->seg_cnt - 1]->base_offset;
-
-	if (list_is_empty(&part->unsynced_link)) {
-		part->unsynced_ms = s->mono_ms;
-		part->unsynced_bytes = 0;
-		part->unsynced_base = base;
-		list_put(&s->unsynced, &part->unsynced_link);
-	}
-	if (list_is_empty(&part->written_link))
-		list_put(&s->descriptors.written, &part->written_link);
-	part->unsynced_bytes += len;
-	if (base != part->unsynced_base)
-		part->unsynced_bytes += STORE_UNSYNCED_BYTES / 16;
-	part->unsynced_base = base;
-	if (part->unsynced_bytes < STORE_UNSYNCED_BYTES || part->unsynced_ms == INT64_MIN)
-		return;
-	part->unsynced_ms = INT64_MIN;
-	list_remove(&part->unsynced_link);
-	list_put(s->unsynced.next, &part->unsynced_link);
-}
-
-void sync_aged(struct store *s)
-{
-	PART_FOREACH(part, &s->unsynced, unsynced_link) {
-		if (s->failed || s->syncs >= STORE_SYNCS_BACKGROUND ||
-		    part->unsynced_ms > s->mono_ms - STORE_UNSYNCED_MS)
-			return;
-		if (!part->syncing) {
-			sync_begin(s, part);
-			continue;
-		}
-		/* Most of it is on its way. */
-		list_remove(&part->unsynced_link);
-		part->unsynced_ms = s->mono_ms;
-		part->unsynced_bytes = 0;
-		list_put(&s->unsynced, &part->unsynced_link);
-	}
-}
-
 static void watch_clock(struct store *s, int64_t now_ms, int64_t mono_ms)
 {
 	int64_t skew = now_ms - mono_ms, jump = s->ticked ? skew - s->skew_ms : 0;
@@ -399,9 +296,9 @@ static void watch_clock(struct store *s, int64_t now_ms, int64_t mono_ms)
 	s->idle_due_ms = mono_ms + STORE_IDLE_MS;
 	s->clean.due_ms = mono_ms;
 	s->scrub.due_ms = mono_ms + MIN(s->config.scrub_ms, STORE_SCRUB_LOOK_MS);
-	s->ckpt_due_ms = s->ckpt_due_ms ? mono_ms + STORE_CHECKPOINT_AGE_MS : 0;
+	s->checkpoint.due_ms = s->checkpoint.due_ms ? mono_ms + STORE_CHECKPOINT_AGE_MS : 0;
 	/* Of logs that were opened before there was a clock. */
-	LIST_FOREACH(node, &s->unsynced)
+	LIST_FOREACH(node, &s->sync.unsynced)
 		LIST_ENTRY(node, struct part, unsynced_link)->unsynced_ms = mono_ms;
 }
 
@@ -412,26 +309,26 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	if (s->failed)
 		return;
 	describe_due(s);
-	spooling_tick(s);
-	sync_late(s);
-	if (s->ring == RING_WANTED)
-		ring_make_step(s);
+	spooling_tick(&s->spooling);
+	sync_late(&s->sync);
+	if (s->journal.state == RING_WANTED)
+		ring_make_step(&s->journal);
 	if (mono_ms >= s->space_due_ms)
 		space_refresh(s);
 	retention_tick(s);
 	idle_tick(s);
 	batch_cache_age(s->cache, mono_ms);
-	if (s->ckpt_wanted || (s->ckpt_due_ms && mono_ms >= s->ckpt_due_ms))
-		ckpt_begin(s);
-	write_out(s);
+	if (s->checkpoint.is_wanted || (s->checkpoint.due_ms && mono_ms >= s->checkpoint.due_ms))
+		ckpt_begin(&s->checkpoint);
+	backlog_tick(&s->backlog);
 	clean_tick(s);
 	scrub_tick(s);
 	indexing_tick(s);
-	stall_tick(s);
+	stall_tick(&s->stall);
 	sequences_job_tick(s);
 	asks_step(s);
-	ring_step(s);
-	sync_aged(s);
+	ring_step(&s->journal);
+	sync_aged(&s->sync);
 	sync_early(s);
 	deletion_tick(s);
 	erasure_tick(s);
@@ -442,9 +339,9 @@ int64_t store_deadline(const struct store *s)
 {
 	int64_t due = MIN(MIN(retention_deadline(s), s->idle_due_ms), clean_deadline(s));
 
-	due = MIN(due, MIN(scrub_deadline(s), stall_deadline(s)));
-	due = MIN(due, MIN(indexing_deadline(s), spooling_deadline(s)));
-	if (!s->ticked || s->ring == RING_WANTED)
+	due = MIN(due, MIN(scrub_deadline(s), stall_deadline(&s->stall)));
+	due = MIN(due, MIN(indexing_deadline(s), spooling_deadline(&s->spooling)));
+	if (!s->ticked || s->journal.state == RING_WANTED)
 		return s->mono_ms;
 	if (!list_is_empty(&s->owing)) {
 		const struct plog *p = LIST_ENTRY(s->owing.next, struct plog, debt_link);
@@ -455,18 +352,19 @@ int64_t store_deadline(const struct store *s)
 		at = MIN(at, s->mono_ms + STORE_CLOCK_JUMP_MS);
 		due = MIN(due, MAX(at, s->describe_due_ms));
 	}
-	if (s->ckpt_due_ms)
-		due = MIN(due, s->ckpt_due_ms);
-	if (!list_is_empty(&s->sync_late))
-		due = MIN(due, s->sync_late_ms);
-	if (!list_is_empty(&s->sync_queue) || s->sequences.is_unsubmitted)
+	if (s->checkpoint.due_ms)
+		due = MIN(due, s->checkpoint.due_ms);
+	if (!list_is_empty(&s->sync.late))
+		due = MIN(due, s->sync.late_ms);
+	if (!list_is_empty(&s->sync.queue) || s->sequences.is_unsubmitted)
 		due = MIN(due, s->mono_ms + STORE_DEBT_RETRY_MS);
-	if (!list_is_empty(&s->unsynced) && s->syncs < STORE_SYNCS_BACKGROUND) {
-		const struct part *part = LIST_ENTRY(s->unsynced.next, struct part, unsynced_link);
+	if (!list_is_empty(&s->sync.unsynced) && s->sync.cnt < STORE_SYNCS_BACKGROUND) {
+		const struct part *part =
+			LIST_ENTRY(s->sync.unsynced.next, struct part, unsynced_link);
 
 		due = MIN(due, MAX(part->unsynced_ms, 0) + STORE_UNSYNCED_MS);
 	}
-	if (s->space_full || s->dirty_total > s->config.dirty_bytes_max)
+	if (s->space_full || s->backlog.dirty_bytes > s->config.dirty_bytes_max)
 		due = MIN(due, s->space_due_ms);
 	return MIN(due, deletion_deadline(s));
 }

@@ -1,10 +1,3 @@
-/*
- * Decides when small appends are spooled (lib/disk/spool.h), and owns the file `spool`.
- *
- * The file exists only while the store is busy. A quiet store writes each append at once, which
- * costs it little and keeps the segment files current. Removing the file is also the one way to
- * make its contents void, whether for a truncation, an erasure or a shutdown.
- */
 #include "lib/base/log.h"
 #include "lib/disk/spool.h"
 #include "store/store_impl.h"
@@ -91,43 +84,44 @@ int spooling_recover(struct store *s, struct store_open_report *rep)
 	return err;
 }
 
-void spooling_detach(struct store *s)
+void spooling_detach(struct spooling *sp)
 {
-	spool_free(s->disk->spool);
-	s->disk->spool = NULL;
-	if (s->spooling.mem)
-		disk_unmap(s->disk, s->spooling.mem, s->spooling.len);
-	s->spooling.mem = NULL;
-	if (s->spooling.fd >= 0)
-		(void)!disk_close(s->disk, s->spooling.fd);
-	s->spooling.fd = -1;
+	spool_free(sp->store->disk->spool);
+	sp->store->disk->spool = NULL;
+	if (sp->mem)
+		disk_unmap(sp->store->disk, sp->mem, sp->len);
+	sp->mem = NULL;
+	if (sp->fd >= 0)
+		(void)!disk_close(sp->store->disk, sp->fd);
+	sp->fd = -1;
 }
 
-static void start(struct store *s)
+static void start(struct spooling *sp)
 {
-	const size_t len = s->spooling.len = s->disk->spool_len;
-	struct disk *d = s->disk;
+	const size_t len = sp->len = sp->store->disk->spool_len;
+	struct disk *d = sp->store->disk;
 	uint64_t salt;
 	int err = disk_random(d, &salt, sizeof(salt));
 
+	PRE(sp->fd < 0 && !sp->mem);
 	if (!err)
-		err = disk_open(d, SPOOL_PATH, DISK_CREATE | DISK_EXCL, &s->spooling.fd);
+		err = disk_open(d, SPOOL_PATH, DISK_CREATE | DISK_EXCL, &sp->fd);
 	/* A store to a page without a block could kill the process. */
 	if (!err)
-		err = disk_allocate(d, s->spooling.fd, 0, len);
+		err = disk_allocate(d, sp->fd, 0, len);
 	if (!err)
-		err = disk_truncate(d, s->spooling.fd, len);
+		err = disk_truncate(d, sp->fd, len);
 	if (!err)
-		err = disk_map(d, s->spooling.fd, len, &s->spooling.mem);
+		err = disk_map(d, sp->fd, len, &sp->mem);
 	if (!err)
-		d->spool = spool_new(d, s->spooling.mem, len, salt);
+		d->spool = spool_new(d, sp->mem, len, salt);
 	d->spool_cnt++;
 	if (d->spool)
 		return;
 	/* Appends are merely slower without the file. */
-	s->spooling.retry_ms = s->mono_ms + QUIET_MS;
-	(void)!remove_file(s);
-	spooling_detach(s);
+	sp->retry_ms = sp->store->mono_ms + QUIET_MS;
+	(void)!remove_file(sp->store);
+	spooling_detach(sp);
 }
 
 int store_flush_appends(struct store *s)
@@ -142,22 +136,22 @@ int store_flush_appends(struct store *s)
 	return err;
 }
 
-int spooling_stop(struct store *s)
+int spooling_stop(struct spooling *sp)
 {
 	int err;
 
-	if (!s->disk->spool)
+	if (!sp->store->disk->spool)
 		return 0;
-	err = store_flush_appends(s) ?: remove_file(s);
+	err = store_flush_appends(sp->store) ?: remove_file(sp->store);
 	if (!err)
-		spooling_detach(s);
-	s->spooling.append_cnt = s->spooling.burst_cnt = 0;
+		spooling_detach(sp);
+	sp->append_cnt = sp->burst_cnt = 0;
 	return err;
 }
 
-int spooling_forget(struct store *s, const struct plog *p)
+int spooling_forget(struct spooling *sp, const struct plog *p)
 {
-	return p->spool_cnt == s->disk->spool_cnt ? spooling_stop(s) : 0;
+	return p->spool_cnt == sp->store->disk->spool_cnt ? spooling_stop(sp) : 0;
 }
 
 static int flush_aged(struct store *s)
@@ -182,31 +176,32 @@ static bool can_start(const struct store *s)
 	       s->disk->ahead_left >= 4 * s->disk->spool_len;
 }
 
-void spooling_tick(struct store *s)
+void spooling_tick(struct spooling *sp)
 {
-	const bool is_busy = s->spooling.append_cnt > s->disk->spool_rate;
+	const bool is_busy = sp->append_cnt > sp->store->disk->spool_rate;
 	int err;
 
-	s->disk->mono_ms = s->mono_ms;
+	sp->store->disk->mono_ms = sp->store->mono_ms;
 	if (is_busy) {
-		if (s->mono_ms - s->spooling.busy_ms > PERIOD_MS)
-			s->spooling.burst_cnt = 0;
-		s->spooling.burst_cnt += s->spooling.append_cnt;
-		s->spooling.busy_ms = s->mono_ms;
+		if (sp->store->mono_ms - sp->busy_ms > PERIOD_MS)
+			sp->burst_cnt = 0;
+		sp->burst_cnt += sp->append_cnt;
+		sp->busy_ms = sp->store->mono_ms;
 	}
-	if (is_busy && !s->disk->spool && can_start(s))
-		start(s);
-	if (is_busy || s->mono_ms - s->spooling.counted_ms >= PERIOD_MS) {
-		s->spooling.counted_ms = s->mono_ms;
-		s->spooling.append_cnt = 0;
+	if (is_busy && !sp->store->disk->spool && can_start(sp->store))
+		start(sp);
+	if (is_busy || sp->store->mono_ms - sp->counted_ms >= PERIOD_MS) {
+		sp->counted_ms = sp->store->mono_ms;
+		sp->append_cnt = 0;
 	}
-	if (!s->disk->spool || s->mono_ms < s->spooling.retry_ms)
+	if (!sp->store->disk->spool || sp->store->mono_ms < sp->retry_ms)
 		return;
-	err = s->mono_ms - s->spooling.busy_ms >= QUIET_MS ? spooling_stop(s) : flush_aged(s);
+	err = sp->store->mono_ms - sp->busy_ms >= QUIET_MS ? spooling_stop(sp)
+							   : flush_aged(sp->store);
 	if (describes_later(err))
-		s->spooling.retry_ms = s->mono_ms + PERIOD_MS;
+		sp->retry_ms = sp->store->mono_ms + PERIOD_MS;
 	else if (err)
-		store_fail(s, err, "write", "spooled records");
+		store_fail(sp->store, err, "write", "spooled records");
 }
 
 void store_limit_spool(struct store *s, uint64_t bytes)
@@ -219,13 +214,13 @@ size_t store_spool_bytes(const struct store *s)
 	return s->disk->spool ? s->spooling.len : 0;
 }
 
-int64_t spooling_deadline(const struct store *s)
+int64_t spooling_deadline(const struct spooling *sp)
 {
 	int64_t since_ms;
 
-	if (!s->disk->spool)
+	if (!sp->store->disk->spool)
 		return INT64_MAX;
 	/* An append can follow without a tick. */
-	spool_oldest(s->disk->spool, &since_ms);
-	return MAX(MIN(since_ms, s->mono_ms) + PERIOD_MS, s->spooling.retry_ms);
+	spool_oldest(sp->store->disk->spool, &since_ms);
+	return MAX(MIN(since_ms, sp->store->mono_ms) + PERIOD_MS, sp->retry_ms);
 }

@@ -1,7 +1,3 @@
-/*
- * Detects that the disk has stopped completing syncs. Writes to the page cache may still succeed,
- * so nothing else would fail. The start and the end of a stall are reported as STORE_STALL.
- */
 #include "store/store_impl.h"
 
 /* The interval between checks while requests are in flight. */
@@ -38,29 +34,30 @@ static int64_t longest_wait_ms(const struct store *s)
 	return s->mono_ms - since_ms;
 }
 
-void stall_tick(struct store *s)
+void stall_tick(struct stall *st)
 {
 	int64_t wait_ms;
 	bool is_stalled;
 
-	if (s->mono_ms < stall_deadline(s))
+	if (st->store->mono_ms < stall_deadline(st))
 		return;
-	s->stall.due_ms = s->mono_ms + CHECK_MS;
-	wait_ms = longest_wait_ms(s);
-	is_stalled = wait_ms >= MAX(s->config.stall_ms, (int64_t)STALL_MIN_MS);
-	if (is_stalled && !s->stall.is_stalled)
-		store_tell(s, STORE_STALL, NULL, -ETIMEDOUT,
+	st->due_ms = st->store->mono_ms + CHECK_MS;
+	wait_ms = longest_wait_ms(st->store);
+	is_stalled = wait_ms >= MAX(st->store->config.stall_ms, (int64_t)STALL_MIN_MS);
+	if (is_stalled && !st->is_stalled)
+		store_tell(st->store, STORE_STALL, NULL, -ETIMEDOUT,
 			   "the disk is stalled: a sync has not completed for %lld ms",
 			   (long long)wait_ms);
-	else if (!is_stalled && s->stall.is_stalled)
-		store_tell(s, STORE_STALL, NULL, 0, "the disk completes syncs again");
-	s->stall.is_stalled = is_stalled;
+	else if (!is_stalled && st->is_stalled)
+		store_tell(st->store, STORE_STALL, NULL, 0, "the disk completes syncs again");
+	st->is_stalled = is_stalled;
 }
 
-int64_t stall_deadline(const struct store *s)
+int64_t stall_deadline(const struct stall *st)
 {
-	return s->config.stall_ms && (s->reqs_under_way || s->stall.is_stalled) ? s->stall.due_ms
-										: INT64_MAX;
+	return st->store->config.stall_ms && (st->store->reqs_under_way || st->is_stalled)
+		       ? st->due_ms
+		       : INT64_MAX;
 }
 
 bool store_is_stalled(const struct store *s)

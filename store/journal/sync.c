@@ -1,14 +1,12 @@
-/*
- * Making partitions stable in place, and the checkpoint that says so.
- */
-#include "lib/base/log.h"
 #include "store/log/staged.h"
 #include "store/store_impl.h"
 
-#include <stdlib.h>
-
-/* A larger buffer is freed between checkpoints. */
-#define CKPT_KEPT_BYTES MIB
+/*
+ * What nobody asks an fsync for is synced in place at STORE_UNSYNCED_MS, or at so many bytes, so
+ * that recovery has little to read and descriptors can be closed. A roll counts as many bytes as a
+ * sixteenth.
+ */
+#define STORE_UNSYNCED_BYTES (256U * MIB)
 
 /* Everything of the partition before point is stable in its own files. */
 void part_synced(struct store *s, struct part *part, const struct plog_point *point)
@@ -18,8 +16,8 @@ void part_synced(struct store *s, struct part *part, const struct plog_point *po
 	if (part->plog->synced.next_offset <= point->next_offset)
 		part->plog->synced = *point;
 	kept_part(s, part);
-	if (!s->ckpt_due_ms)
-		s->ckpt_due_ms = s->mono_ms + STORE_CHECKPOINT_AGE_MS;
+	if (!s->checkpoint.due_ms)
+		s->checkpoint.due_ms = s->mono_ms + STORE_CHECKPOINT_AGE_MS;
 }
 
 /* The ring's entries before block are not needed for this partition any more. */
@@ -32,7 +30,7 @@ static void part_leave_ring(struct store *s, struct part *part, uint64_t block)
 		part->ring_first = part->ring_last = NO_BLOCK;
 	} else {
 		part->ring_first = block;
-		list_put(&s->journaled, &part->ring_link);
+		list_put(&s->journal.parts, &part->ring_link);
 	}
 	kept_part(s, part);
 }
@@ -46,7 +44,7 @@ void fsync_answer(struct store *s, struct part *part)
 	if (list_is_empty(&part->next) || part->deleted)
 		return;
 	part->fsync = F_WANT;
-	list_put(&s->want, &part->fsync_link);
+	list_put(&s->journal.want, &part->fsync_link);
 }
 
 /* The next segment that is to be synced, NULL: none. */
@@ -72,9 +70,10 @@ static struct segment *sync_next_segment(const struct part *part)
 
 static void sync_done(struct store *s, struct part *part)
 {
+	PRE(part->syncing && s->sync.cnt && !part->sync_seg);
 	part->syncing = false;
-	s->syncs--;
-	backlog_complete(s, &part->sync_bytes);
+	s->sync.cnt--;
+	backlog_complete(&s->backlog, &part->sync_bytes);
 	if (part->has_unsynced_cut)
 		kept_set_cut(s, part, false);
 	if (part->deleted)
@@ -84,15 +83,15 @@ static void sync_done(struct store *s, struct part *part)
 	s->stats.syncs_in_place++;
 	if (part->sync_again) {
 		part->sync_again = false;
-		sync_begin(s, part);
+		sync_begin(&s->sync, part);
 		return;
 	}
 	if (part->fsync == F_PLACE) {
 		part->target = part->sync_target;
-		if (s->ring == RING_ON &&
-		    journal_room(&s->journal, true) >= 2 * journal_entry_len(0)) {
+		if (s->journal.state == RING_ON &&
+		    journal_room(&s->journal.ring, true) >= 2 * journal_entry_len(0)) {
 			part->fsync = F_POINT;
-			list_put(&s->points, &part->fsync_link);
+			list_put(&s->journal.points, &part->fsync_link);
 		} else {
 			fsync_answer(s, part);
 		}
@@ -106,12 +105,12 @@ static void sync_done(struct store *s, struct part *part)
 }
 
 /* The broker's own logs are few, and must not wait for thousands of partitions. */
-static bool has_turn(const struct store *s, const struct part *part)
+static bool has_turn(const struct syncing *sync, const struct part *part)
 {
-	const unsigned large_max = MAX(s->disk->bulk_threads + 1, STORE_SYNCS_LARGE);
+	const unsigned large_max = MAX(sync->store->disk->bulk_threads + 1, STORE_SYNCS_LARGE);
 
 	return !part->plog->config.is_users ||
-	       s->sync_req_cnt[part->is_sync_large] <
+	       sync->req_cnt[part->is_sync_large] <
 		       (part->is_sync_large ? large_max : STORE_SYNCS_SMALL);
 }
 
@@ -121,7 +120,8 @@ static bool sync_submit(struct store *s, struct part *part, struct segment *seg)
 	int err;
 
 	part->req.is_awaited = part->fsync == F_PLACE;
-	part->req.is_paced = !part->req.is_awaited && s->background && !ring_is_urgent(s);
+	part->req.is_paced =
+		!part->req.is_awaited && s->journal.is_freeing && !ring_is_urgent(&s->journal);
 	/* This writes the spooled bytes, which can need new blocks on a copy-on-write disk. */
 	err = store_submit(s, &part->req, part);
 	if (err == -EAGAIN || disk_is_full(err))
@@ -133,7 +133,7 @@ static bool sync_submit(struct store *s, struct part *part, struct segment *seg)
 	if (seg)
 		segment_ref(seg);
 	part->sync_seg = seg;
-	s->sync_req_cnt[part->is_sync_large]++;
+	s->sync.req_cnt[part->is_sync_large]++;
 	return true;
 }
 
@@ -148,7 +148,7 @@ static bool sync_walk(struct store *s, struct part *part)
 		sync_done(s, part);
 		return true;
 	}
-	if (!has_turn(s, part))
+	if (!has_turn(&s->sync, part))
 		return false;
 	if (!seg) {
 		part->req = (struct disk_req){ .op = DISK_OP_SYNC_SEGMENT,
@@ -176,20 +176,18 @@ static bool sync_walk(struct store *s, struct part *part)
 	return sync_submit(s, part, seg);
 }
 
-void sync_pump(struct store *s)
+void sync_pump(struct syncing *sync)
 {
-	PART_FOREACH(part, &s->sync_queue, sync_link) {
+	PART_FOREACH(part, &sync->queue, sync_link) {
 		list_remove(&part->sync_link);
-		if (!sync_walk(s, part)) {
-			list_put(&s->sync_queue, &part->sync_link);
+		if (!sync_walk(sync->store, part)) {
+			list_put(&sync->queue, &part->sync_link);
 			return;
 		}
 	}
 }
 
-/* Begins a sync in place of all that the partition holds now; if one is under way already, another
- * follows. */
-void sync_begin(struct store *s, struct part *part)
+void sync_begin(struct syncing *sync, struct part *part)
 {
 	int err;
 
@@ -202,45 +200,47 @@ void sync_begin(struct store *s, struct part *part)
 	err = plog_point(part->plog, &part->sync_target);
 	if (describes_later(err)) {
 		list_remove(&part->unsynced_link);
-		list_put(&s->sync_late, &part->sync_link);
-		s->sync_late_ms = s->mono_ms + STORE_DEBT_RETRY_MS;
+		list_put(&sync->late, &part->sync_link);
+		sync->late_ms = sync->store->mono_ms + STORE_DEBT_RETRY_MS;
 		return;
 	}
 	if (err) {
-		store_fail(s, err, "describing", part->plog->dir);
+		store_fail(sync->store, err, "describing", part->plog->dir);
 		return;
 	}
 	part->syncing = true;
-	backlog_submit(s, part, &part->sync_bytes);
+	backlog_submit(&sync->store->backlog, part, &part->sync_bytes);
 	part->is_sync_large = part->sync_bytes + part->out_bytes > STORE_SYNC_SMALL_BYTES;
 	list_remove(&part->unsynced_link);
 	part->sync_base = -1;
-	part->sync_block = s->ring == RING_ON ? s->journal.next_block : 0;
-	s->syncs++;
-	if (!sync_walk(s, part))
-		list_put(&s->sync_queue, &part->sync_link);
+	part->sync_block =
+		sync->store->journal.state == RING_ON ? sync->store->journal.ring.next_block : 0;
+	sync->cnt++;
+	if (!sync_walk(sync->store, part))
+		list_put(&sync->queue, &part->sync_link);
 }
 
-void sync_late(struct store *s)
+void sync_late(struct syncing *sync)
 {
 	struct list late;
 
-	if (s->mono_ms < s->sync_late_ms)
+	if (sync->store->mono_ms < sync->late_ms)
 		return;
 	list_init(&late);
-	list_put_all(&late, &s->sync_late);
+	list_put_all(&late, &sync->late);
 	LIST_FOREACH_SAFE(node, tmp, &late)
-		sync_begin(s, LIST_ENTRY(node, struct part, sync_link));
+		sync_begin(sync, LIST_ENTRY(node, struct part, sync_link));
 }
 
-void sync_on_disk(struct store *s, struct part *part)
+void sync_on_disk(struct syncing *sync, struct part *part)
 {
 	struct segment *seg = part->sync_seg;
 
+	PRE(part->syncing && sync->req_cnt[part->is_sync_large]);
 	part->sync_seg = NULL;
-	s->sync_req_cnt[part->is_sync_large]--;
+	sync->req_cnt[part->is_sync_large]--;
 	if (part->req.res < 0 && !part->deleted) {
-		store_fail(s, (int)part->req.res, "fsync", part->plog->dir);
+		store_fail(sync->store, (int)part->req.res, "fsync", part->plog->dir);
 		segment_unref(seg);
 		return;
 	}
@@ -254,8 +254,8 @@ void sync_on_disk(struct store *s, struct part *part)
 	if (seg)
 		part->sync_base = seg->base_offset;
 	segment_unref(seg);
-	if (!sync_walk(s, part))
-		list_put(&s->sync_queue, &part->sync_link);
+	if (!sync_walk(sync->store, part))
+		list_put(&sync->queue, &part->sync_link);
 }
 
 /* Segments that are synced in parallel while the calling thread waits. */
@@ -327,262 +327,45 @@ int sync_segments(struct store *s, store_part_fn *is_chosen, void *ctx)
 	return err ?: batch_finish(s, &b);
 }
 
-/* The slot as it is to be now. */
-static int ckpt_encode(struct store *s, struct buf *b)
+/* Where much is unsynced, it goes first. */
+void sync_later(struct syncing *sync, struct part *part, size_t len)
 {
-	struct checkpoint_head h = { .sequence = s->ckpt_sequence + 1,
-				     .incarnation = s->incarnation,
-				     .marker_epoch = s->marker_epoch,
-				     .ring_seed = s->ring_seed };
-	int err = sequences_settle(s);
+	const struct plog *p = part->plog;
+	int64_t base = p->segs[p->seg_cnt - 1]->base_offset;
 
-	if (err)
-		return err;
-	memcpy(h.boot_id, s->boot_id, 16);
-	checkpoint_begin(b, &h);
-	PART_FOREACH(part, &s->parts, all) {
-		struct checkpoint_entry e = part->e;
+	if (list_is_empty(&part->unsynced_link)) {
+		part->unsynced_ms = sync->store->mono_ms;
+		part->unsynced_bytes = 0;
+		part->unsynced_base = base;
+		list_put(&sync->unsynced, &part->unsynced_link);
+	}
+	if (list_is_empty(&part->written_link))
+		list_put(&sync->store->descriptors.written, &part->written_link);
+	part->unsynced_bytes += len;
+	if (base != part->unsynced_base)
+		part->unsynced_bytes += STORE_UNSYNCED_BYTES / 16;
+	part->unsynced_base = base;
+	if (part->unsynced_bytes < STORE_UNSYNCED_BYTES || part->unsynced_ms == INT64_MIN)
+		return;
+	part->unsynced_ms = INT64_MIN;
+	list_remove(&part->unsynced_link);
+	list_put(sync->unsynced.next, &part->unsynced_link);
+}
 
-		if (part->unmade)
+void sync_aged(struct syncing *sync)
+{
+	PART_FOREACH(part, &sync->unsynced, unsynced_link) {
+		if (sync->store->failed || sync->cnt >= STORE_SYNCS_BACKGROUND ||
+		    part->unsynced_ms > sync->store->mono_ms - STORE_UNSYNCED_MS)
+			return;
+		if (!part->syncing) {
+			sync_begin(sync, part);
 			continue;
-		if (part->plog) {
-			e.start_offset = part->plog->start_offset;
-			e.start_pos = part->plog->start_pos;
 		}
-		if (part->raise >= R_CKPT_WAIT) {
-			e.start_offset = part->raise_offset;
-			e.start_pos = part->raise_pos;
-		}
-		if (part->exact)
-			e.flags |= CHECKPOINT_EXACT;
-		/* Partitions that a stray slot named say nothing. */
-		if (part->plog || e.flags || e.start_offset)
-			checkpoint_put(b, &e);
+		/* Most of it is on its way. */
+		list_remove(&part->unsynced_link);
+		part->unsynced_ms = sync->store->mono_ms;
+		part->unsynced_bytes = 0;
+		list_put(&sync->unsynced, &part->unsynced_link);
 	}
-	checkpoint_end(b);
-	return buf_err(b);
-}
-
-/* Writes a checkpoint file with two slots of len bytes, b in the one that is due. */
-static int ckpt_make_file(const struct store *s, struct disk *d, const struct buf *b, size_t len,
-			  int *ret_fd)
-{
-	uint8_t *file = calloc(2, len);
-	int fd, err;
-
-	if (!file)
-		return -ENOMEM;
-	ASSERT(b->len <= len);
-	memcpy(file + ((s->ckpt_sequence + 1) & 1) * len, b->data, b->len);
-	err = disk_open(d, "checkpoint.new", DISK_CREATE, &fd);
-	if (!err) {
-		/* The length of the file tells where its second slot is. */
-		err = disk_truncate(d, fd, 0);
-		if (!err)
-			err = disk_write(d, fd, file, 2 * len, 0);
-		if (!err)
-			err = disk_fsync(d, fd);
-		if (!err)
-			err = disk_rename(d, "checkpoint.new", "checkpoint");
-		if (!err)
-			*ret_fd = fd;
-		else if (disk_close(d, fd))
-			LOG_AT(LOG_WARN, "checkpoint", 0, "a descriptor could not be closed");
-	}
-	free(file);
-	return err;
-}
-
-static bool is_not_growing(struct store *s, void *ctx)
-{
-	return !s->ckpt_growth.slot_len;
-}
-
-/* Makes a file with slots for cnt partitions. What was in the old one is written anew. */
-static int ckpt_grow(struct store *s, uint32_t cnt)
-{
-	size_t len = checkpoint_slot_len(cnt);
-	struct buf b;
-	int fd, err;
-
-	if (s->ckpt_fd >= 0 && len <= s->ckpt_slot_len)
-		return 0;
-	PRE(!s->ckpt_growth.slot_len);
-	/* Not into ckpt_buf, which may be on its way to the old file. */
-	buf_init(&b);
-	err = ckpt_encode(s, &b);
-	if (!err)
-		err = ckpt_make_file(s, s->disk, &b, len, &fd);
-	buf_fini(&b);
-	if (err)
-		return err;
-	if (s->ckpt_fd >= 0)
-		err = disk_close(s->disk, s->ckpt_fd);
-	s->ckpt_fd = fd;
-	s->ckpt_slot_len = len;
-	s->ckpt_sequence++;
-	s->ckpt_file++;
-	if (!err)
-		err = disk_sync_dir(s->disk, ".");
-	/* Which of the two files has the name is not known. */
-	if (err)
-		store_fail(s, err, "fsync", "data directory");
-	return err;
-}
-
-/* The slot length to grow to once the slots are two thirds full, or 0. */
-static size_t growth_len(const struct store *s)
-{
-	size_t len = checkpoint_slot_len((s->part_cnt - s->unmade_cnt) / 2 * 3);
-
-	return len > s->ckpt_slot_len && len != s->ckpt_growth.failed_len ? len : 0;
-}
-
-int ckpt_reserve(struct store *s)
-{
-	uint32_t cnt = s->part_cnt - s->unmade_cnt + 1;
-
-	s->ckpt_wanted |= growth_len(s) && !s->ckpt_growth.slot_len;
-	if (checkpoint_slot_len(cnt) <= s->ckpt_slot_len)
-		return 0;
-	return store_wait(s, is_not_growing, NULL) ?: ckpt_grow(s, cnt);
-}
-
-static void grow_on_helper(struct disk *d, void *store)
-{
-	struct store *s = store;
-	struct ckpt_growth *g = &s->ckpt_growth;
-
-	if (!ckpt_make_file(s, d, &s->ckpt_buf, g->slot_len, &g->fd))
-		g->sync_err = disk_sync_dir(d, ".");
-	else
-		(void)!disk_unlink(d, "checkpoint.new");
-}
-
-bool ckpt_end_growth(struct store *s)
-{
-	struct ckpt_growth g = s->ckpt_growth;
-	int err;
-
-	if (!g.slot_len)
-		return false;
-	s->ckpt_growth = (struct ckpt_growth){ .failed_len = g.slot_len, .fd = -1 };
-	if (g.fd < 0) {
-		/* As after a write to a replaced file, the checkpoint is repeated. */
-		s->ckpt_file++;
-		return false;
-	}
-	err = disk_close(s->disk, s->ckpt_fd);
-	s->ckpt_req.res = g.sync_err ?: err;
-	s->ckpt_fd = g.fd;
-	s->ckpt_slot_len = g.slot_len;
-	return true;
-}
-
-int ckpt_write_now(struct store *s)
-{
-	int err = ckpt_grow(s, s->part_cnt - s->unmade_cnt);
-
-	if (!err)
-		err = ckpt_encode(s, &s->ckpt_buf);
-	if (err)
-		return err;
-	err = disk_write(s->disk, s->ckpt_fd, s->ckpt_buf.data, s->ckpt_buf.len,
-			 ((s->ckpt_sequence + 1) & 1) * s->ckpt_slot_len);
-	if (!err)
-		err = disk_fsync(s->disk, s->ckpt_fd);
-	s->ckpt_sequence += !err;
-	s->stats.checkpoints += !err;
-	return err;
-}
-
-/* The first block of the ring that is needed after this checkpoint. */
-static uint64_t ckpt_ring_start(const struct store *s)
-{
-	uint64_t start = s->ring == RING_ON ? s->journal.next_block : 0;
-
-	PART_FOREACH(part, &s->journaled, ring_link)
-		start = MIN(start, part->ring_first);
-	return start;
-}
-
-void ckpt_begin(struct store *s)
-{
-	int err;
-
-	s->ckpt_wanted = true;
-	if (s->ckpt_busy || s->failed)
-		return;
-	err = ckpt_grow(s, s->part_cnt - s->unmade_cnt);
-	if (!err)
-		err = ckpt_encode(s, &s->ckpt_buf);
-	/* No room to grow: the next tick tries again; nothing waits for it but room in the ring. */
-	if (err) {
-		s->ckpt_due_ms = s->mono_ms + STORE_CHECKPOINT_AGE_MS;
-		return;
-	}
-	s->ckpt_start = ckpt_ring_start(s);
-	s->ckpt_ring = s->ring_seed;
-	s->ckpt_req = (struct disk_req){
-		.op = DISK_OP_WRITE_SYNC,
-		.fd = s->ckpt_fd,
-		.buf = s->ckpt_buf.data,
-		.len = s->ckpt_buf.len,
-		.pos = ((s->ckpt_sequence + 1) & 1) * s->ckpt_slot_len,
-	};
-	s->ckpt_growth.slot_len = growth_len(s);
-	if (s->ckpt_growth.slot_len)
-		s->ckpt_req = (struct disk_req){
-			.op = DISK_OP_CALL, .fd = -1, .call = grow_on_helper, .buf = s
-		};
-	err = store_submit(s, &s->ckpt_req, s);
-	if (err)
-		s->ckpt_growth.slot_len = 0;
-	if (err == -EAGAIN)
-		return;
-	if (err) {
-		store_fail(s, err, "write", "checkpoint");
-		return;
-	}
-	s->ckpt_wanted = false;
-	s->ckpt_busy = true;
-	s->ckpt_due_ms = 0;
-	s->ckpt_req_file = s->ckpt_file;
-	PART_FOREACH(part, &s->raising, raise_link)
-		if (part->raise == R_CKPT_WAIT)
-			part->raise = R_CKPT;
-}
-
-void ckpt_on_disk(struct store *s)
-{
-	s->ckpt_busy = false;
-	ckpt_end_growth(s);
-	if (s->ckpt_buf.cap > CKPT_KEPT_BYTES)
-		buf_fini(&s->ckpt_buf);
-	if (s->ckpt_req.res < 0) {
-		store_fail(s, (int)s->ckpt_req.res, "write", "checkpoint");
-		return;
-	}
-	s->stats.checkpoints++;
-	if (s->ckpt_req_file == s->ckpt_file) {
-		s->ckpt_sequence++;
-		if (s->ring == RING_ON && s->ckpt_start > s->journal.start)
-			s->journal.start = s->ckpt_start;
-		/* From now on it would be missed. */
-		if (s->ring == RING_MARK && s->ckpt_ring == s->ring_seed) {
-			s->ring = RING_ON;
-			kept_ring(s);
-		}
-		PART_FOREACH(part, &s->raising, raise_link)
-			if (part->raise == R_CKPT)
-				raise_step(s, part);
-	} else {
-		/* It went into a file that has been replaced meanwhile: once more. */
-		PART_FOREACH(part, &s->raising, raise_link)
-			if (part->raise == R_CKPT)
-				part->raise = R_CKPT_WAIT;
-		s->ckpt_wanted = true;
-	}
-	if (s->ckpt_wanted)
-		ckpt_begin(s);
 }

@@ -83,9 +83,9 @@ void kept_ring(struct store *s)
 		return;
 	kept_forget(s);
 	k->ring = (struct journal_head){ 0 };
-	if (s->ring == RING_ON) {
-		k->ring = s->ring_head;
-		journal_get_place(&s->journal, &place);
+	if (s->journal.state == RING_ON) {
+		k->ring = s->journal.head;
+		journal_get_place(&s->journal.ring, &place);
 	}
 	put_place(k, &place);
 	validate(s);
@@ -109,7 +109,7 @@ void kept_ring_written(struct store *s)
 
 	if (!s->config.kept)
 		return;
-	journal_get_place(&s->journal, &place);
+	journal_get_place(&s->journal.ring, &place);
 	put_place(s->config.kept, &place);
 }
 
@@ -193,17 +193,18 @@ static int take_parts(struct store *s)
 		if (err)
 			break;
 		part->kept = at;
-		part->ring_named = s->journal.next_block ? s->journal.next_block - 1 : NO_BLOCK;
+		part->ring_named =
+			s->journal.ring.next_block ? s->journal.ring.next_block - 1 : NO_BLOCK;
 		part->ring_first = at->first;
 		if (at->first == NO_BLOCK)
 			continue;
-		part->ring_last = s->journal.next_block;
+		part->ring_last = s->journal.ring.next_block;
 		in_ring[cnt++] = part;
 	}
 	if (!err)
 		qsort(in_ring, cnt, sizeof(struct part *), by_first);
 	for (uint32_t i = 0; !err && i < cnt; i++)
-		list_put(&s->journaled, &in_ring[i]->ring_link);
+		list_put(&s->journal.parts, &in_ring[i]->ring_link);
 	free(in_ring);
 	return err;
 }
@@ -219,18 +220,19 @@ static int take_ring(struct store *s)
 
 	if (place->blocks) {
 		blocks = aligned_alloc(JOURNAL_BLOCK, place->blocks * JOURNAL_BLOCK);
-		err = blocks ? disk_read_full(s->disk, s->lock_fd, blocks, first * JOURNAL_BLOCK,
+		err = blocks ? disk_read_full(s->disk, s->journal.fd, blocks, first * JOURNAL_BLOCK,
 					      JOURNAL_HEAD_LEN + slot * JOURNAL_BLOCK)
 			     : -ENOMEM;
 	}
 	if (!err && first < place->blocks)
-		err = disk_read_full(s->disk, s->lock_fd, blocks + first * JOURNAL_BLOCK,
+		err = disk_read_full(s->disk, s->journal.fd, blocks + first * JOURNAL_BLOCK,
 				     (place->blocks - first) * JOURNAL_BLOCK, JOURNAL_HEAD_LEN);
 	if (!err)
-		err = journal_resume(&s->journal, k->ring.seed, k->ring.block_cnt, place, blocks);
+		err = journal_resume(&s->journal.ring, k->ring.seed, k->ring.block_cnt, place,
+				     blocks);
 	free(blocks);
 	if (!err)
-		s->ring_head = k->ring;
+		s->journal.head = k->ring;
 	return err;
 }
 
@@ -240,11 +242,11 @@ static bool fits(struct store *s)
 	const struct store_kept *k = s->config.kept;
 
 	if (!k->incarnation || k->incarnation != s->incarnation || s->clean_start ||
-	    k->ring.seed != s->ring_seed)
+	    k->ring.seed != s->journal.seed)
 		return false;
-	return !k->ring.seed ||
-	       (s->lock_direct && k->ring.block_cnt == journal_block_cnt(s->config.journal_bytes) &&
-		disk_own(s->disk, s->lock_fd, 0));
+	return !k->ring.seed || (s->journal.is_direct &&
+				 k->ring.block_cnt == journal_block_cnt(s->config.journal_bytes) &&
+				 disk_own(s->disk, s->journal.fd, 0));
 }
 
 static void reset(struct store *s)
@@ -271,8 +273,10 @@ int kept_resume(struct store *s, bool *ret_goes_on)
 		reset(s);
 		return err == -EBADMSG ? 0 : err;
 	}
-	s->ring = k->ring.seed ? RING_ON : s->lock_direct && wanted ? RING_WANTED : RING_NONE;
-	s->ring_blocks = wanted;
+	s->journal.state = k->ring.seed			    ? RING_ON
+			   : s->journal.is_direct && wanted ? RING_WANTED
+							    : RING_NONE;
+	s->journal.creation.block_cnt = wanted;
 	err = take_parts(s);
 	if (err)
 		return err;
@@ -372,7 +376,7 @@ int kept_settle(struct store *s)
 	size_t cnt;
 	int err;
 
-	LIST_FOREACH(node, &s->journaled)
+	LIST_FOREACH(node, &s->journal.parts)
 		has_unopened |= !LIST_ENTRY(node, struct part, ring_link)->plog;
 	err = has_unopened ? disk_list(s->disk, ".", collect_unopened, &found) : 0;
 	v = (struct unopened *)(void *)found.all.data;

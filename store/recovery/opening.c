@@ -71,7 +71,7 @@ int store_plog_settle(struct disk *d, struct plog *p)
 
 static int dir_make(struct store *s, const char *dir, const uint8_t topic_id[16])
 {
-	int err = ckpt_reserve(s);
+	int err = ckpt_reserve(&s->checkpoint);
 
 	if (!err)
 		err = disk_mkdir(s->disk, dir);
@@ -284,7 +284,7 @@ static int take_point(struct store *s, struct part *part, const struct opening *
 	if (o->goes_on && o->has_floor)
 		p->synced = o->floor;
 	if (o->is_unsettled)
-		sync_later(s, part, 0);
+		sync_later(&s->sync, part, 0);
 	if (o->goes_on && !o->has_synced)
 		return 0;
 	err = o->sync_err ?: plog_point(p, &point);
@@ -430,7 +430,7 @@ static bool creation_submit(struct store *s, const char *dir, const uint8_t topi
 	struct part *part;
 	struct opening *o;
 
-	if (ckpt_reserve(s) || store_part_get(s, topic_id, partition, &part) ||
+	if (ckpt_reserve(&s->checkpoint) || store_part_get(s, topic_id, partition, &part) ||
 	    opening_new(s, part, dir, true, config, &o))
 		return false;
 	o->must_create = true;

@@ -20,7 +20,7 @@ static int lock_open(struct store *s, int *ret_fd)
 			  ? -EINVAL
 			  : disk_open(s->disk, "journal", DISK_CREATE | DISK_DIRECT, ret_fd);
 
-	s->lock_direct = !err;
+	s->journal.is_direct = !err;
 	if (err == -EINVAL || err == -EOPNOTSUPP)
 		err = disk_open(s->disk, "journal", DISK_CREATE, ret_fd);
 	return err;
@@ -48,7 +48,7 @@ int store_lock(struct store *s, struct store_open_report *rep)
 		if (!err)
 			err = disk_stat(s->disk, "journal", &named);
 		if (!err && mine.ino == named.ino) {
-			s->lock_fd = fd;
+			s->journal.fd = fd;
 			return 0;
 		}
 		if (disk_close(s->disk, fd))
@@ -110,7 +110,7 @@ static bool is_copy_of_running(struct store *s)
 	struct disk_stat st = { 0 };
 
 	return disk_stat(s->disk, "debts", &st) == -ENOENT &&
-	       !disk_fstat(s->disk, s->lock_fd, &st) && !st.size;
+	       !disk_fstat(s->disk, s->journal.fd, &st) && !st.size;
 }
 
 /* Of a directory that has partitions it was written before the first of them was made. */
@@ -192,8 +192,8 @@ static int load_checkpoint(struct store *s, const struct buf *marker, struct sto
 		tell_slot(&b, slot);
 		s->ckpt_held = true;
 		/* One of another length is made anew. */
-		s->ckpt_slot_len = checkpoint_is_whole(b.len) ? b.len / 2 : 0;
-		s->ckpt_sequence = h.sequence;
+		s->checkpoint.slot_len = checkpoint_is_whole(b.len) ? b.len / 2 : 0;
+		s->checkpoint.sequence = h.sequence;
 		s->incarnation = h.incarnation;
 		s->marker_epoch = h.marker_epoch;
 		rep->is_remounted = !is_same_mount(s, h.boot_id);
@@ -204,12 +204,12 @@ static int load_checkpoint(struct store *s, const struct buf *marker, struct sto
 			       "is not from the broker run that wrote the checkpoint; running "
 			       "recovery");
 		}
-		s->ring_seed = h.ring_seed;
+		s->journal.seed = h.ring_seed;
 		err = load_entries(s, b.data + (size_t)slot * (b.len / 2), h.cnt);
 		if (!err)
-			err = disk_open(s->disk, "checkpoint", 0, &s->ckpt_fd);
-		if (!err && !disk_own(s->disk, s->ckpt_fd, 0))
-			s->ckpt_slot_len = 0;
+			err = disk_open(s->disk, "checkpoint", 0, &s->checkpoint.fd);
+		if (!err && !disk_own(s->disk, s->checkpoint.fd, 0))
+			s->checkpoint.slot_len = 0;
 	} else if (slot == -EPROTONOSUPPORT) {
 		snprintf(rep->sentence, sizeof(rep->sentence),
 			 "the checkpoint has a newer format version");
@@ -230,7 +230,7 @@ static int read_ring(struct store *s, const struct journal_head *h, struct store
 
 	if (!ring)
 		return -ENOMEM;
-	err = disk_read_full(s->disk, s->lock_fd, ring, len, JOURNAL_HEAD_LEN);
+	err = disk_read_full(s->disk, s->journal.fd, ring, len, JOURNAL_HEAD_LEN);
 	if (!err)
 		err = store_replay(s, ring, h, rep);
 	else
@@ -247,7 +247,7 @@ static const char LOST[] = "data synced only to the journal is lost; starting a 
  * to tell of them. */
 static int sync_head(struct store *s)
 {
-	int err = s->clean_start ? 0 : disk_fsync(s->disk, s->lock_fd);
+	int err = s->clean_start ? 0 : disk_fsync(s->disk, s->journal.fd);
 
 	return err || s->clean_start ? err : disk_sync_dir(s->disk, ".");
 }
@@ -262,7 +262,7 @@ static int read_head(struct store *s, struct store_open_report *rep, uint64_t *r
 	if (!err)
 		err = sync_head(s);
 	if (!err)
-		err = disk_read_full(s->disk, s->lock_fd, heads, JOURNAL_HEAD_LEN, 0);
+		err = disk_read_full(s->disk, s->journal.fd, heads, JOURNAL_HEAD_LEN, 0);
 	if (!err)
 		err = journal_get_head(heads, ret);
 	if (!err && memcmp(heads, heads + JOURNAL_BLOCK, JOURNAL_BLOCK) != 0)
@@ -289,7 +289,7 @@ static int recover_journal(struct store *s, struct store_open_report *rep, uint6
 			   struct journal_head *ret)
 {
 	struct disk_stat st = { 0 };
-	int err = disk_fstat(s->disk, s->lock_fd, &st);
+	int err = disk_fstat(s->disk, s->journal.fd, &st);
 
 	*ret = (struct journal_head){ 0 };
 	*ret_blocks = err ? 0 : journal_block_cnt(st.size);
@@ -302,10 +302,10 @@ static int recover_journal(struct store *s, struct store_open_report *rep, uint6
 		store_damage(s, rep, "journal", "is truncated at position %llu; %s",
 			     (unsigned long long)st.size,
 			     s->clean_start ? "starting a new journal" : LOST);
-	} else if (s->ring_seed && !s->clean_start) {
+	} else if (s->journal.seed && !s->clean_start) {
 		store_damage(s, rep, "journal", "is missing or empty; %s", LOST);
 	}
-	if (!err && ret->block_cnt && !journal_is_of(ret, s->ring_seed)) {
+	if (!err && ret->block_cnt && !journal_is_of(ret, s->journal.seed)) {
 		if (!s->clean_start)
 			store_damage(s, rep, "journal",
 				     "is not the journal that was last in use, so it is not "
@@ -313,7 +313,7 @@ static int recover_journal(struct store *s, struct store_open_report *rep, uint6
 				     LOST);
 		*ret = (struct journal_head){ 0 };
 	}
-	s->ring_seed = ret->seed;
+	s->journal.seed = ret->seed;
 	if (!err && !s->clean_start && ret->block_cnt)
 		err = read_ring(s, ret, rep);
 	return err;
@@ -324,13 +324,13 @@ static int recover_journal(struct store *s, struct store_open_report *rep, uint6
 static int begin_ring(struct store *s, uint64_t blocks, const struct journal_head *old)
 {
 	uint64_t wanted = journal_block_cnt(s->config.journal_bytes);
-	uint64_t told = s->ring_seed;
-	int err = blocks ? ring_begin(s, s->lock_fd, blocks, old) : 0;
+	uint64_t told = s->journal.seed;
+	int err = blocks ? ring_begin(&s->journal, s->journal.fd, blocks, old) : 0;
 
 	if (err)
 		return err;
-	if (!s->lock_direct || !wanted) {
-		s->ring = RING_NONE;
+	if (!s->journal.is_direct || !wanted) {
+		s->journal.state = RING_NONE;
 		if (wanted)
 			LOG_AT(LOG_WARN, "journal", 0,
 			       "O_DIRECT is not supported here; every fsync will sync the segment "
@@ -341,15 +341,16 @@ static int begin_ring(struct store *s, uint64_t blocks, const struct journal_hea
 			       "will sync the segment files directly",
 			       JOURNAL_BYTES_MIN);
 	} else {
-		s->ring = wanted == blocks && disk_own(s->disk, s->lock_fd, 0) ? RING_ON
-									       : RING_WANTED;
+		s->journal.state = wanted == blocks && disk_own(s->disk, s->journal.fd, 0)
+					   ? RING_ON
+					   : RING_WANTED;
 	}
-	s->ring_seed = s->ring == RING_ON ? s->journal.seed : 0;
-	if (s->ring != RING_ON && blocks)
-		journal_fini(&s->journal);
-	s->ring_blocks = wanted;
+	s->journal.seed = s->journal.state == RING_ON ? s->journal.ring.seed : 0;
+	if (s->journal.state != RING_ON && blocks)
+		journal_fini(&s->journal.ring);
+	s->journal.creation.block_cnt = wanted;
 	/* Before it is used: or nobody would miss it. */
-	err = s->ring_seed == told ? 0 : ckpt_write_now(s);
+	err = s->journal.seed == told ? 0 : ckpt_write_now(&s->checkpoint);
 	if (!err)
 		kept_ring(s);
 	return err;
@@ -420,7 +421,7 @@ int store_recover(struct store *s, struct store_open_report *rep)
 	buf_fini(&marker);
 	/* The directory is new, or an older release has written the checkpoint. */
 	if (!s->marker_epoch)
-		s->marker_epoch = (uint32_t)(s->ckpt_sequence % UINT32_MAX) + 1;
+		s->marker_epoch = (uint32_t)(s->checkpoint.sequence % UINT32_MAX) + 1;
 	/* The supervisor's memory has outlived the page cache that it describes. */
 	if (rep->is_remounted)
 		kept_forget(s);
@@ -435,7 +436,7 @@ int store_recover(struct store *s, struct store_open_report *rep)
 		/* The previous process may have been killed between writing and syncing the
 		 * checkpoint. This one acts on it, for example by deleting segments below the log
 		 * start. */
-		err = s->ckpt_fd < 0 ? 0 : disk_fsync(s->disk, s->ckpt_fd);
+		err = s->checkpoint.fd < 0 ? 0 : disk_fsync(s->disk, s->checkpoint.fd);
 		return err ? err : store_open_debts(s, rep);
 	}
 	if (!err)
@@ -446,7 +447,7 @@ int store_recover(struct store *s, struct store_open_report *rep)
 	if (err)
 		return err;
 	s->incarnation++;
-	err = ckpt_write_now(s);
+	err = ckpt_write_now(&s->checkpoint);
 	if (!err)
 		err = begin_ring(s, blocks, &old);
 	if (!err) {

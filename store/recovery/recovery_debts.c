@@ -100,7 +100,7 @@ static int fill_debts(struct store *s)
 	if (!len)
 		return err;
 	/* The file is created before the first checkpoint, so it must have been truncated. */
-	if (s->ckpt_sequence)
+	if (s->checkpoint.sequence)
 		LOG_AT(LOG_WARN, "debts", 0,
 		       "is truncated at position %llu; records that the missing part validated are "
 		       "lost; recreating it",

@@ -33,7 +33,7 @@ int store_export(struct store *s, struct plog *p, int64_t offset, size_t max_byt
 int store_defer_import(struct store *s, struct part *part)
 {
 	part->has_deferred_import = true;
-	sync_begin(s, part);
+	sync_begin(&s->sync, part);
 	return -EINPROGRESS;
 }
 
@@ -73,7 +73,7 @@ static int import(struct store *s, struct plog *p, int64_t now_ms, const void *d
 	/* Sync compacted data early, because the next segment has to wait until it is durable. */
 	if (p->next_offset != old_end && p->segs[p->seg_cnt - 1]->generation &&
 	    store_part_of(p)->unsynced_bytes > STORE_CLEANED_BYTES)
-		sync_begin(s, store_part_of(p));
+		sync_begin(&s->sync, store_part_of(p));
 	return err;
 }
 
@@ -94,7 +94,7 @@ int store_mark_copy(struct store *s, struct plog *p, struct copy_mark m, bool sy
 	const int err = store_part_make(s, p) ?: copy_mark_set(p, m, syncs);
 
 	if (!err && staged_needs_sync(p))
-		sync_begin(s, store_part_of(p));
+		sync_begin(&s->sync, store_part_of(p));
 	return err;
 }
 
@@ -107,7 +107,7 @@ static bool is_quiet(const struct store *s, const struct part *part)
 
 static bool is_journal_idle(struct store *s, void *unused)
 {
-	return !s->ring_pending && !s->ckpt_busy && !s->clean.is_busy;
+	return !s->journal.pending_cnt && !s->checkpoint.is_busy && !s->clean.is_busy;
 }
 
 /* Whether nothing in flight can write state of this log, the journal or the checkpoint. */
@@ -119,8 +119,8 @@ static bool is_idle(struct store *s, void *part)
 /* Whether recovery could still replay a journal entry that refers to the log. */
 static bool is_in_journal(const struct store *s, const struct part *part)
 {
-	return s->ring == RING_ON && part->ring_named != NO_BLOCK &&
-	       part->ring_named >= s->journal.usable;
+	return s->journal.state == RING_ON && part->ring_named != NO_BLOCK &&
+	       part->ring_named >= s->journal.ring.usable;
 }
 
 int store_settle_log(struct store *s, struct plog *p)
@@ -205,7 +205,7 @@ static bool erase_debts(struct store *s, const struct part *part)
 
 static int forget_debts(struct store *s, const struct part *part)
 {
-	int err = spooling_forget(s, part->plog);
+	int err = spooling_forget(&s->spooling, part->plog);
 
 	if (!err && erase_debts(s, part))
 		err = (s->debt_mem ? disk_fsync(s->disk, s->debt_fd) : 0)
@@ -234,10 +234,10 @@ static int forget_end(struct store *s, struct part *part, const struct plog_poin
 	if (is_after(&part->plog->synced, at))
 		part->plog->synced = *at;
 	kept_part(s, part);
-	if (is_checkpointed || in_journal || s->ckpt_sequence < part->lowered_ckpt)
-		err = ckpt_write_now(s);
+	if (is_checkpointed || in_journal || s->checkpoint.sequence < part->lowered_ckpt)
+		err = ckpt_write_now(&s->checkpoint);
 	if (!err && in_journal)
-		err = ring_renew(s);
+		err = ring_renew(&s->journal);
 	return err ? err : forget_debts(s, part);
 }
 
@@ -265,7 +265,7 @@ static int truncate_begin(struct store *s, struct part *part)
 	if (!err)
 		err = plog_find_end(part->plog, part->plog->next_offset, &point);
 	if (!err)
-		err = spooling_forget(s, part->plog);
+		err = spooling_forget(&s->spooling, part->plog);
 	if (!err && is_in_journal(s, part))
 		err = settle_journal(s);
 	return describes_later(err) ? -EAGAIN : err;
@@ -328,9 +328,9 @@ static int restart(struct store *s, struct part *part, int64_t offset, uint64_t 
 		return err;
 	continue_at(s, part, offset, pos);
 	if (saves)
-		return ckpt_write_now(s);
-	part->start_ckpt = s->ckpt_sequence + 1 + s->ckpt_busy;
-	s->ckpt_wanted = true;
+		return ckpt_write_now(&s->checkpoint);
+	part->start_ckpt = s->checkpoint.sequence + 1 + s->checkpoint.is_busy;
+	s->checkpoint.is_wanted = true;
 	return 0;
 }
 
@@ -454,9 +454,9 @@ static int forget_ends(struct store *s, store_part_fn *is_chosen, void *ctx, boo
 	PART_FOREACH(part, &s->parts, all)
 		if (is_chosen(ctx, part))
 			forget_unopened_end(part);
-	err = ckpt_write_now(s);
+	err = ckpt_write_now(&s->checkpoint);
 	if (!err && in_journal)
-		err = ring_renew(s);
+		err = ring_renew(&s->journal);
 	if (err)
 		store_fail(s, err, "deleting", "a replica");
 	return err;
@@ -516,7 +516,7 @@ int store_restart_log_soon(struct store *s, struct plog *p, int64_t offset, uint
 
 bool store_is_start_saved(const struct store *s, struct plog *p)
 {
-	return s->ckpt_sequence >= store_part_of(p)->start_ckpt;
+	return s->checkpoint.sequence >= store_part_of(p)->start_ckpt;
 }
 
 int store_save_start(struct store *s, struct plog *p)
@@ -529,7 +529,7 @@ int store_save_start(struct store *s, struct plog *p)
 	store_kick(s);
 	err = store_wait(s, is_journal_idle, NULL) ?: s->failed ? -EIO : 0;
 	if (!err && !store_is_start_saved(s, p))
-		err = truncate_end(s, p, ckpt_write_now(s));
+		err = truncate_end(s, p, ckpt_write_now(&s->checkpoint));
 	return err;
 }
 
@@ -540,7 +540,7 @@ static bool is_journal_pinned(const struct store *s)
 {
 	if (!s->goes_on)
 		return false;
-	LIST_FOREACH(node, &s->journaled)
+	LIST_FOREACH(node, &s->journal.parts)
 		if (!LIST_ENTRY(node, struct part, ring_link)->plog)
 			return !s->opening_cnt;
 	return false;
@@ -555,16 +555,16 @@ static int wait_for_disk(struct store *s)
 /* Returns 0 once the checkpoint has the partition's lowered end, and -EBUSY if none can start. */
 static int await_lowered(struct store *s, const struct part *part)
 {
-	if (s->ckpt_sequence >= part->lowered_ckpt)
+	if (s->checkpoint.sequence >= part->lowered_ckpt)
 		return 0;
-	if (!s->ckpt_busy)
-		ckpt_begin(s);
-	return s->ckpt_busy ? wait_for_disk(s) : -EBUSY;
+	if (!s->checkpoint.is_busy)
+		ckpt_begin(&s->checkpoint);
+	return s->checkpoint.is_busy ? wait_for_disk(s) : -EBUSY;
 }
 
 static int leave_journal(struct store *s, struct part *part)
 {
-	if (s->failed || part->cleaning || part->unmade || !list_is_empty(&s->sync_late))
+	if (s->failed || part->cleaning || part->unmade || !list_is_empty(&s->sync.late))
 		return -EBUSY;
 	sequences_job_cancel(s, part);
 	if (!is_quiet(s, part))
@@ -573,7 +573,7 @@ static int leave_journal(struct store *s, struct part *part)
 		return 0;
 	if (is_journal_pinned(s))
 		return -EBUSY;
-	ring_release(s, part->ring_named);
+	ring_release(&s->journal, part->ring_named);
 	return wait_for_disk(s);
 }
 
@@ -594,12 +594,12 @@ static int release_end(struct store *s, struct part *part, int64_t offset, struc
 		return -ESTALE;
 	if (is_after(&part->e.point, ret)) {
 		part->e.point = *ret;
-		part->lowered_ckpt = s->ckpt_sequence + 1 + s->ckpt_busy;
+		part->lowered_ckpt = s->checkpoint.sequence + 1 + s->checkpoint.is_busy;
 	}
 	err = await_lowered(s, part);
 	if (err)
 		return err;
-	if (spooling_forget(s, p))
+	if (spooling_forget(&s->spooling, p))
 		return -EBUSY;
 	if (!erase_debts(s, part))
 		return 0;
@@ -647,7 +647,7 @@ int store_cut_soon(struct store *s, struct plog *p, int64_t offset)
 		err = truncate_to(s, part, &at);
 	}
 	if (!err && part->has_unsynced_cut && !part->syncing)
-		sync_begin(s, part);
+		sync_begin(&s->sync, part);
 	return err;
 }
 
@@ -672,7 +672,7 @@ int store_forget_unopened_soon(struct store *s, const uint8_t topic_id[16], uint
 		return wait_for_disk(s);
 	if (has_segments(part)) {
 		forget_unopened_end(part);
-		part->lowered_ckpt = s->ckpt_sequence + 1 + s->ckpt_busy;
+		part->lowered_ckpt = s->checkpoint.sequence + 1 + s->checkpoint.is_busy;
 	}
 	err = await_lowered(s, part);
 	return err == -EBUSY ? forget_ends(s, is_same_part, part, false) : err;

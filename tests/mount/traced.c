@@ -19,7 +19,7 @@ void __wrap_store_tick(struct store *s, int64_t now_ms, int64_t mono_ms);
 /* Cancels the periodic checkpoint, which would make the trace depend on the machine's speed. */
 void __wrap_store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 {
-	s->ckpt_due_ms = 0;
+	s->checkpoint.due_ms = 0;
 	__real_store_tick(s, now_ms, mono_ms);
 }
 

@@ -492,7 +492,7 @@ static void test_a_second_kill_finds_the_restarted_journal(void **state)
 	/* A block number of the old journal would let the new one drop this partition's entries. */
 	assert_true(store_part_find(f->s, ID, 1)->ring_first == NO_BLOCK);
 	append_synced(f, 1, "two\n", 3);
-	ckpt_begin(f->s);
+	ckpt_begin(&f->s->checkpoint);
 	pump(f);
 	append_synced(f, 1, "end\n", 2);
 	lose_power(f);
