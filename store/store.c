@@ -64,7 +64,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	d->relieve_ctx = s;
 	s->config = *config;
 	s->journal.store = s->checkpoint.store = s->sync.store = s->backlog.store = s;
-	s->spooling.store = s->stall.store = s;
+	s->spooling.store = s->stall.store = s->recovery.store = s;
 	s->horizon_ms = INT64_MAX;
 	s->journal.fd = s->journal.old_fd = s->journal.creation.fd = s->checkpoint.fd = s->debt_fd =
 		-1;
@@ -84,7 +84,7 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	list_init(&s->owing);
 	list_init(&s->gone);
 	list_init(&s->asks);
-	list_init(&s->opening);
+	list_init(&s->recovery.opening);
 	list_init(&s->notes);
 	list_init(&s->free_notes);
 	key_pool_init(&s->indexing.pool);
@@ -418,7 +418,7 @@ static void store_drain(struct store *s)
 	while (s->reqs_under_way) {
 		struct disk_req *req = store_reap_wait(s);
 
-		if (store_opening_on_disk(s, req))
+		if (store_opening_on_disk(&s->recovery, req))
 			continue;
 		/* The last checkpoint must not overwrite the only valid slot of a new file. */
 		if (req == &s->checkpoint.req && ckpt_end_growth(&s->checkpoint))

@@ -10,7 +10,6 @@
 #ifndef TOPICFS_STORE_STORE_IMPL_H
 #define TOPICFS_STORE_STORE_IMPL_H
 
-#include "lib/base/sentence.h"
 #include "lib/base/table.h"
 #include "lib/record/erased.h"
 #include "store/journal/backlog.h"
@@ -22,6 +21,7 @@
 #include "store/log/cleaner.h"
 #include "store/log/damage.h"
 #include "store/log/segment.h"
+#include "store/recovery/recovery.h"
 #include "store/store.h"
 
 #include <errno.h>
@@ -35,8 +35,6 @@
 #define STORE_SPACE_BYTES (16U * MIB)
 /* An append may take this much beyond its length: blocks for a directory and new files. */
 #define STORE_SPACE_SLACK (16U * KIB)
-/* Logs that helper threads recover at one time. Each waits for several syncs. */
-#define STORE_OPENINGS_MAX 16U
 /* The same of what is copied out of cleaned segments. */
 #define STORE_CLEANED_BYTES (4U * MIB)
 /* Partitions from which on a stop has the file system write out all of them at once. */
@@ -97,7 +95,7 @@ struct part {
 	char *recover_dir;	   /* owned; during replay only: names, ended by an empty one */
 	int debt_slot;		   /* of the life before, not opened since: the first; -1: none */
 	struct opening *opening;   /* owned; a helper thread recovers it; or NULL */
-	struct list opening_link;  /* in store->opening meanwhile */
+	struct list opening_link;  /* in store->recovery.opening meanwhile */
 
 	enum fsync_state fsync;
 	struct list fsync_link;	   /* in the list of store->journal that fsync names */
@@ -207,27 +205,21 @@ struct store {
 	uint8_t cluster_id[16], directory_id[16], boot_id[16];
 	uint64_t mount_id; /* boot_id includes it; see store_boot_id() */
 	unsigned version;  /* of the directory; 0 if it is new */
-	bool clean_start, failed;
-	bool goes_on; /* where a process that was killed has ended: see kept.c */
-	bool kept_is_full;
-	uint32_t kept_hint; /* no place below is free */
+	bool failed;
 
 	uint64_t incarnation;
 	uint32_t marker_epoch; /* see log/marker.h */
-	bool ckpt_held;	       /* one was there at the start: who is not in it was empty then */
 
 	struct batch_cache *cache; /* shared by all logs; owned */
 	struct debt_table debts;
-	int16_t debt_next[DEBT_SLOT_CNT]; /* the next of the same partition; see part->debt_slot */
-	void *debt_mem;			  /* the mapping */
+	void *debt_mem; /* the mapping */
 	int debt_fd;
 
 	struct hash_table table;
 	uint32_t part_cnt, plog_cnt;
 	uint32_t unmade_cnt; /* of part_cnt; no checkpoint knows them */
 	struct list parts;
-	struct list raising, owing, gone, opening;
-	unsigned opening_cnt;
+	struct list raising, owing, gone;
 
 	struct {
 		struct part *part;	 /* being cleaned; NULL: none */
@@ -318,6 +310,7 @@ struct store {
 	struct backlog backlog;
 	struct spooling spooling;
 	struct stall stall;
+	struct store_recovery recovery;
 	/* End of the parts. */
 
 	struct saving savings[STORE_SAVE_CNT];
@@ -345,8 +338,7 @@ struct store {
 	uint64_t space_left;	 /* what appends may still take before statfs is asked again */
 	struct disk_space space;
 	bool space_full;
-	char open_fault[SENTENCE_MAX]; /* of store_open_fault() */
-	struct buf unswept;	       /* the directories that belong to no partition (delete.c) */
+	struct buf unswept; /* the directories that belong to no partition (delete.c) */
 	bool is_swept;
 	struct deletion deletion;
 	bool keeps_dropped, has_dropped; /* dropped.h */
@@ -473,54 +465,6 @@ MUST_CHECK int store_get_partition_id(struct store *s, const char *dir, uint8_t 
 MUST_CHECK int files_get_owner(struct disk *d, const char *dir, uint8_t ret[16],
 			       uint32_t *partition);
 
-/* recovery.c */
-MUST_CHECK int store_lock(struct store *s, struct store_open_report *rep);
-MUST_CHECK int store_recover(struct store *s, struct store_open_report *rep);
-/* Syncs and drops from the cache what the floor does not cover, before it is trusted. */
-MUST_CHECK int store_settle(struct disk *d, const char *dir, const struct checkpoint_entry *e);
-/* Whether the last segment can be written to though the disk is full. */
-bool store_owns_tail(struct plog *p);
-
-/* kept.c: what the next process is told, where there is memory for it */
-/* It has to recover as after a stop of the machine. */
-void kept_forget(struct store *s);
-/* The ring as it is, and all that is told from now on, counts. */
-void kept_ring(struct store *s);
-/* The next process must recover fully while a truncation is not durable. */
-void kept_set_cut(struct store *s, struct part *part, bool is_unsynced);
-/* A write of so many blocks is about to go into the ring; it is there. */
-void kept_ring_write(struct store *s, uint64_t blocks);
-void kept_ring_written(struct store *s);
-/* Where the partition is in the ring, or up to where it is durable, has changed; it is deleted. */
-void kept_part(struct store *s, struct part *part);
-void kept_leave(struct store *s, struct part *part);
-/* The checkpoint is loaded: takes up what the process before has left, if that can be. */
-MUST_CHECK int kept_resume(struct store *s, bool *ret_goes_on);
-/* Whether the partition is known to be durable further than to *floor, which is raised then. */
-bool kept_floor(const struct part *part, struct plog_point *floor);
-/* A log was opened, and nothing of it synced: what is not known to be stable in place is to be.
- * *ret: there is something. */
-MUST_CHECK int kept_unsettle(struct plog *p, const struct checkpoint_entry *in_place, bool *ret);
-/* Syncs what logs have in the ring alone that this process has not opened. Blocking. */
-MUST_CHECK int kept_settle(struct store *s);
-
-/* recovery_replay.c: replays the journal's blocks into the segments, and syncs them. Blocking. */
-MUST_CHECK int store_replay(struct store *s, const uint8_t *ring, const struct journal_head *h,
-			    struct store_open_report *rep);
-
-/* recovery_dirs.c: sets recover_dir of the parts with is_replayed. Blocking. */
-MUST_CHECK int store_find_recover_dirs(struct store *s);
-
-/* recovery_debts.c */
-MUST_CHECK int store_open_debts(struct store *s, struct store_open_report *rep);
-/* What the slots of the life before say of a partition, newest first; *ret is the caller's.
- * -ENOMEM.
- */
-MUST_CHECK int store_debts_get(struct store *s, const struct part *part, struct debt **ret,
-			       unsigned *ret_cnt);
-/* They may be taken again. */
-void store_debts_give_back(struct store *s, struct part *part);
-
 /* What may be otherwise after a while, and harms nothing meanwhile: the slot vouches for what is
  * owed, and half a description is written over by the whole one. */
 bool describes_later(int err);
@@ -530,14 +474,6 @@ bool describes_later(int err);
 MUST_CHECK int store_part_make(struct store *s, struct plog *p);
 /* Syncs what of the log is not stable, in place. Blocking. */
 MUST_CHECK int store_plog_settle(struct disk *d, struct plog *p);
-/* False: the request is of another kind. */
-bool store_opening_on_disk(struct store *s, struct disk_req *req);
-/* True: the partition is being opened, and is deleted after that. */
-bool store_opening_delete(struct part *part);
-/* Whether a log is being recovered in this directory, including a log of a deleted topic. */
-bool store_is_recovering(const struct store *s, const char *dir);
-/* Takes NULL; no helper thread is at work on it any more. */
-void store_opening_free(struct opening *o);
 
 /* delete.c */
 /* Takes the partition out of use and renames its directory. part may be NULL. */

@@ -78,7 +78,7 @@ static void part_delete(struct store *s, struct part *part)
 		list_remove(&part->plog->debt_link);
 		plog_keys_detach(part->plog);
 	}
-	store_debts_give_back(s, part);
+	store_debts_give_back(&s->recovery, part);
 	list_put(&s->gone, &part->all);
 	asks_step(s);
 }
@@ -206,7 +206,8 @@ static bool is_in_use(const struct store *s, const char *dir, const struct owner
 {
 	const struct part *part = store_part_find(s, o->topic_id, o->partition);
 
-	return (part && part->plog && !strcmp(part->plog->dir, dir)) || store_is_recovering(s, dir);
+	return (part && part->plog && !strcmp(part->plog->dir, dir)) ||
+	       store_is_recovering(&s->recovery, dir);
 }
 
 /* Whether the directory is waiting for its rename. */

@@ -170,7 +170,7 @@ bool store_is_deleting(const struct store *s)
 
 bool store_is_opening_logs(const struct store *s)
 {
-	return s->opening_cnt;
+	return s->recovery.opening_cnt;
 }
 
 /* A journal that was turned off still has its contents. The checkpoint no longer refers to it. */

@@ -183,7 +183,7 @@ void store_on_disk(struct store *s, struct disk_req *req)
 		if (req->res < 0)
 			store_fail(s, (int)req->res, "fsync", "debts or the data directory");
 	} else if (!backlog_on_disk(&s->backlog, req) && !saving_on_disk(s, req) &&
-		   !store_opening_on_disk(s, req)) {
+		   !store_opening_on_disk(&s->recovery, req)) {
 		sync_on_disk(&s->sync, req->ctx);
 		ring_step(&s->journal);
 		sync_aged(&s->sync);

@@ -73,7 +73,7 @@ int spooling_recover(struct store *s, struct store_open_report *rep)
 		return 0;
 	if (!err) {
 		/* After a clean shutdown, the file exists only if it was copied here. */
-		err = s->clean_start ? 0 : replay_file(s->disk, fd);
+		err = s->recovery.was_clean ? 0 : replay_file(s->disk, fd);
 		close_err = disk_close(s->disk, fd);
 		err = err ?: close_err ?: remove_file(s);
 	}

@@ -61,7 +61,7 @@ void kept_forget(struct store *s)
 static void validate(struct store *s)
 {
 	in_order();
-	if (s->config.kept && !s->failed && !s->kept_is_full && !s->cuts.unsynced_cnt)
+	if (s->config.kept && !s->failed && !s->recovery.is_kept_full && !s->cuts.unsynced_cnt)
 		s->config.kept->incarnation = s->incarnation;
 }
 
@@ -120,17 +120,17 @@ static struct kept_part *take(struct store *s, const struct part *part)
 	size_t cnt = (s->config.kept_len - sizeof(*k)) / sizeof(k->parts[0]);
 	struct kept_part *at;
 
-	while (s->kept_hint < k->part_top && k->parts[s->kept_hint].which)
-		s->kept_hint++;
-	if (s->kept_hint == cnt) {
-		s->kept_is_full = true;
+	while (s->recovery.kept_hint < k->part_top && k->parts[s->recovery.kept_hint].which)
+		s->recovery.kept_hint++;
+	if (s->recovery.kept_hint == cnt) {
+		s->recovery.is_kept_full = true;
 		kept_forget(s);
 		return NULL;
 	}
-	at = &k->parts[s->kept_hint];
+	at = &k->parts[s->recovery.kept_hint];
 	at->partition = part->e.partition;
 	memcpy(at->topic_id, part->e.topic_id, 16);
-	k->part_top = MAX(k->part_top, s->kept_hint + 1);
+	k->part_top = MAX(k->part_top, s->recovery.kept_hint + 1);
 	return at;
 }
 
@@ -164,7 +164,7 @@ void kept_leave(struct store *s, struct part *part)
 		return;
 	at->which = 0;
 	part->kept = NULL;
-	s->kept_hint = MIN(s->kept_hint, (uint32_t)(at - s->config.kept->parts));
+	s->recovery.kept_hint = MIN(s->recovery.kept_hint, (uint32_t)(at - s->config.kept->parts));
 }
 
 /* ---- The next process ---- */
@@ -241,7 +241,7 @@ static bool fits(struct store *s)
 {
 	const struct store_kept *k = s->config.kept;
 
-	if (!k->incarnation || k->incarnation != s->incarnation || s->clean_start ||
+	if (!k->incarnation || k->incarnation != s->incarnation || s->recovery.was_clean ||
 	    k->ring.seed != s->journal.seed)
 		return false;
 	return !k->ring.seed || (s->journal.is_direct &&

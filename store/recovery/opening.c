@@ -21,6 +21,8 @@
  * request can use a new topic. Helper threads create the others, this many at a time. */
 #define IMMEDIATE_DIRS 64U
 #define CREATIONS_MAX 16U
+/* Logs that helper threads recover at one time. Each waits for several syncs. */
+#define STORE_OPENINGS_MAX 16U
 
 struct opening {
 	struct part *part;
@@ -164,7 +166,7 @@ void store_opening_free(struct opening *o)
 	free(o);
 }
 
-static int opening_new(struct store *s, struct part *part, const char *dir, bool made,
+static int opening_new(struct store_recovery *r, struct part *part, const char *dir, bool made,
 		       const struct plog_config *config, struct opening **ret)
 {
 	size_t dir_len = strlen(dir) + 1;
@@ -179,24 +181,25 @@ static int opening_new(struct store *s, struct part *part, const char *dir, bool
 	}
 	box->part = part;
 	memcpy(box->dir, dir, dir_len);
-	plog_init(&box->plog, s->disk, NULL, box->dir, part->e.topic_id, part->e.partition, config);
-	box->plog.marker_epoch = s->marker_epoch;
+	plog_init(&box->plog, r->store->disk, NULL, box->dir, part->e.topic_id, part->e.partition,
+		  config);
+	box->plog.marker_epoch = r->store->marker_epoch;
 	*o = (struct opening){
 		.part = part,
 		.box = box,
 		.e = part->e,
 		.floor = part->e.point,
-		.clean = s->clean_start && part->exact,
+		.clean = r->was_clean && part->exact,
 		.made = made,
-		.goes_on = s->goes_on,
+		.goes_on = r->is_resumed,
 		/* A partition that is absent from a valid checkpoint is newer, and started
 		 * empty. */
 		.has_floor = part->e.flags & CHECKPOINT_HAS_POINT ||
-			     (s->ckpt_held && !part->e.start_offset),
+			     (r->had_checkpoint && !part->e.start_offset),
 	};
 	o->has_floor |= kept_floor(part, &o->floor);
 	if (!o->clean)
-		err = store_debts_get(s, part, &o->owed, &o->owed_cnt);
+		err = store_debts_get(r, part, &o->owed, &o->owed_cnt);
 	if (err)
 		store_opening_free(o);
 	else
@@ -306,8 +309,9 @@ static int opening_take(struct store *s, struct opening *o)
 	struct plog *p = &o->box->plog;
 	int err;
 
+	PRE(!part->plog);
 	if (o->err) {
-		snprintf(s->open_fault, sizeof(s->open_fault), "%s", p->fault);
+		snprintf(s->recovery.fault, sizeof(s->recovery.fault), "%s", p->fault);
 		return o->err;
 	}
 	if (!o->report.damaged)
@@ -322,7 +326,7 @@ static int opening_take(struct store *s, struct opening *o)
 	plog_keys_attach(p, &s->indexing.pool);
 	p->disk = s->disk;
 	p->debts = s->debt_mem ? &s->debts : NULL;
-	store_debts_give_back(s, part);
+	store_debts_give_back(&s->recovery, part);
 	part->plog = p;
 	o->box = NULL;
 	s->plog_cnt++;
@@ -333,7 +337,7 @@ static int opening_take(struct store *s, struct opening *o)
 	return !err && o->report.damaged ? -EIO : err;
 }
 
-static int opening_prepare(struct store *s, const char *topic, const uint8_t topic_id[16],
+static int opening_prepare(struct store_recovery *r, const char *topic, const uint8_t topic_id[16],
 			   uint32_t partition, const struct plog_config *config, bool create,
 			   struct opening **ret)
 {
@@ -344,9 +348,9 @@ static int opening_prepare(struct store *s, const char *topic, const uint8_t top
 
 	if (snprintf(dir, sizeof(dir), "%s-%u", topic, partition) >= (int)sizeof(dir))
 		return -ENAMETOOLONG;
-	s->open_fault[0] = 0;
-	err = dir_get(s, dir, topic_id, partition, create, &made, &part);
-	return err ? err : opening_new(s, part, dir, made, config, ret);
+	r->fault[0] = 0;
+	err = dir_get(r->store, dir, topic_id, partition, create, &made, &part);
+	return err ? err : opening_new(r, part, dir, made, config, ret);
 }
 
 static int open_blocking(struct store *s, struct opening *o, struct plog **ret_plog)
@@ -366,9 +370,9 @@ static int open_blocking(struct store *s, struct opening *o, struct plog **ret_p
 	return err;
 }
 
-bool store_is_recovering(const struct store *s, const char *dir)
+bool store_is_recovering(const struct store_recovery *r, const char *dir)
 {
-	PART_FOREACH(part, &s->opening, opening_link)
+	PART_FOREACH(part, &r->opening, opening_link)
 		if (!strcmp(part->opening->box->dir, dir))
 			return true;
 	return false;
@@ -376,7 +380,7 @@ bool store_is_recovering(const struct store *s, const char *dir)
 
 static bool dir_is_free(struct store *s, void *dir)
 {
-	return !store_is_recovering(s, dir);
+	return !store_is_recovering(&s->recovery, dir);
 }
 
 int store_plog(struct store *s, const char *topic, const uint8_t topic_id[16], uint32_t partition,
@@ -397,7 +401,7 @@ int store_plog(struct store *s, const char *topic, const uint8_t topic_id[16], u
 		return 0;
 	}
 	STORE_MAY_BLOCK(s);
-	err = opening_prepare(s, topic, topic_id, partition, config, create, &o);
+	err = opening_prepare(&s->recovery, topic, topic_id, partition, config, create, &o);
 	if (!err)
 		err = open_blocking(s, o, ret_plog);
 	return err;
@@ -405,43 +409,44 @@ int store_plog(struct store *s, const char *topic, const uint8_t topic_id[16], u
 
 /* Submits recovery to a helper thread. If that fails, because too many requests are in flight, the
  * caller recovers the log synchronously. */
-static int opening_submit(struct store *s, struct opening *o, uint64_t token)
+static int opening_submit(struct store_recovery *r, struct opening *o, uint64_t token)
 {
 	struct part *part = o->part;
-	int err = store_note_new(s, STORE_OPENED, token, &o->note);
+	int err = store_note_new(r->store, STORE_OPENED, token, &o->note);
 
 	o->req = (struct disk_req){
 		.op = DISK_OP_CALL, .fd = -1, .call = opening_recover, .buf = o
 	};
 	if (!err)
-		err = store_submit(s, &o->req, part);
+		err = store_submit(r->store, &o->req, part);
 	if (err)
 		return err;
 	part->opening = o;
-	list_put(&s->opening, &part->opening_link);
-	s->opening_cnt++;
+	list_put(&r->opening, &part->opening_link);
+	r->opening_cnt++;
 	return 0;
 }
 
 /* For a partition that the store does not know. Returns false if nothing was submitted. */
-static bool creation_submit(struct store *s, const char *dir, const uint8_t topic_id[16],
+static bool creation_submit(struct store_recovery *r, const char *dir, const uint8_t topic_id[16],
 			    uint32_t partition, const struct plog_config *config, uint64_t token)
 {
 	struct part *part;
 	struct opening *o;
 
-	if (ckpt_reserve(&s->checkpoint) || store_part_get(s, topic_id, partition, &part) ||
-	    opening_new(s, part, dir, true, config, &o))
+	if (ckpt_reserve(&r->store->checkpoint) ||
+	    store_part_get(r->store, topic_id, partition, &part) ||
+	    opening_new(r, part, dir, true, config, &o))
 		return false;
 	o->must_create = true;
-	if (!opening_submit(s, o, token))
+	if (!opening_submit(r, o, token))
 		return true;
 	store_opening_free(o);
 	return false;
 }
 
 /* The name was taken, or the creation has failed. Returns like store_plog_begin(). */
-static int creation_fall_back(struct store *s, const struct plog *tried, uint64_t token)
+static int creation_fall_back(struct store_recovery *r, const struct plog *tried, uint64_t token)
 {
 	bool made;
 	struct part *part;
@@ -449,12 +454,12 @@ static int creation_fall_back(struct store *s, const struct plog *tried, uint64_
 	struct plog *log;
 	int err;
 
-	STORE_MAY_BLOCK(s);
-	err = dir_get(s, tried->dir, tried->topic_id, tried->partition, true, &made, &part);
+	STORE_MAY_BLOCK(r->store);
+	err = dir_get(r->store, tried->dir, tried->topic_id, tried->partition, true, &made, &part);
 	if (!err)
-		err = opening_new(s, part, tried->dir, made, &tried->config, &o);
+		err = opening_new(r, part, tried->dir, made, &tried->config, &o);
 	if (!err)
-		err = made || opening_submit(s, o, token) ? open_blocking(s, o, &log)
+		err = made || opening_submit(r, o, token) ? open_blocking(r->store, o, &log)
 							  : -EINPROGRESS;
 	return err;
 }
@@ -477,25 +482,25 @@ int store_plog_begin(struct store *s, const char *topic, const uint8_t topic_id[
 		return 0;
 	}
 	snprintf(dir, sizeof(dir), "%s-%u", topic, partition);
-	if (store_is_recovering(s, dir))
+	if (store_is_recovering(&s->recovery, dir))
 		return -EAGAIN;
 	if (!part && partition >= IMMEDIATE_DIRS) {
-		if (s->opening_cnt >= CREATIONS_MAX)
+		if (s->recovery.opening_cnt >= CREATIONS_MAX)
 			return -EAGAIN;
-		if (creation_submit(s, dir, topic_id, partition, config, token))
+		if (creation_submit(&s->recovery, dir, topic_id, partition, config, token))
 			return -EINPROGRESS;
 	}
 	s->disk->nowait = false;
-	err = opening_prepare(s, topic, topic_id, partition, config, true, &o);
+	err = opening_prepare(&s->recovery, topic, topic_id, partition, config, true, &o);
 	s->disk->nowait = nowait;
 	if (err)
 		return err;
 	if (!o->clean && !o->made) {
-		if (s->opening_cnt >= STORE_OPENINGS_MAX) {
+		if (s->recovery.opening_cnt >= STORE_OPENINGS_MAX) {
 			store_opening_free(o);
 			return -EAGAIN;
 		}
-		if (!opening_submit(s, o, token))
+		if (!opening_submit(&s->recovery, o, token))
 			return -EINPROGRESS;
 	}
 	s->disk->nowait = false;
@@ -504,7 +509,7 @@ int store_plog_begin(struct store *s, const char *topic, const uint8_t topic_id[
 	return err;
 }
 
-bool store_opening_on_disk(struct store *s, struct disk_req *req)
+bool store_opening_on_disk(struct store_recovery *r, struct disk_req *req)
 {
 	struct store_note *n;
 	struct part *part;
@@ -518,22 +523,22 @@ bool store_opening_on_disk(struct store *s, struct disk_req *req)
 	o->note = NULL;
 	part->opening = NULL;
 	list_remove(&part->opening_link);
-	s->opening_cnt--;
-	s->open_fault[0] = 0;
+	r->opening_cnt--;
+	r->fault[0] = 0;
 	if (o->deleted) {
 		n->err = -ESTALE;
-		if (store_delete_dir(s, o->box->dir, o->e.topic_id, o->e.partition, part))
+		if (store_delete_dir(r->store, o->box->dir, o->e.topic_id, o->e.partition, part))
 			LOG_AT(LOG_WARN, o->box->dir, 0, "will be removed at the next startup");
 	} else {
-		n->err = o->must_create ? creation_fall_back(s, &o->box->plog, n->token)
-					: opening_take(s, o);
+		n->err = o->must_create ? creation_fall_back(r, &o->box->plog, n->token)
+					: opening_take(r->store, o);
 		n->plog = part->plog;
-		n->sentence = *s->open_fault ? strdup(s->open_fault) : NULL;
+		n->sentence = *r->fault ? strdup(r->fault) : NULL;
 	}
 	if (n->err == -EINPROGRESS)
-		store_note_free(s, n);
+		store_note_free(r->store, n);
 	else
-		list_put(&s->notes, &n->link);
+		list_put(&r->store->notes, &n->link);
 	store_opening_free(o);
 	return true;
 }
@@ -548,7 +553,7 @@ bool store_opening_delete(struct part *part)
 
 const char *store_open_fault(const struct store *s)
 {
-	return s->open_fault;
+	return s->recovery.fault;
 }
 
 struct plog *store_plog_opened(struct store *s, const uint8_t topic_id[16], uint32_t partition)

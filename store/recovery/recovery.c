@@ -1,12 +1,3 @@
-/*
- * Start-up: lock, marker, checkpoint, debts, journal. What a journal entry says is put back before
- * any partition is opened; the partitions themselves are recovered as they are opened.
- *
- * The order at the end matters. Put back and synced; then the checkpoint, which takes over the
- * points that the ring told; then the ring's new seed, which makes the old entries unreadable; then
- * a checkpoint that tells this seed; then the removal of the marker. A crash between any two of
- * them repeats what was done, and everything here may be done twice.
- */
 #include "lib/base/log.h"
 #include "store/replica/dropped.h"
 #include "store/store_impl.h"
@@ -76,7 +67,7 @@ static int load_entries(struct store *s, const uint8_t *slot, uint32_t cnt)
 		if (err)
 			return err;
 		part->e = e;
-		part->exact = s->clean_start && (e.flags & CHECKPOINT_EXACT);
+		part->exact = s->recovery.was_clean && (e.flags & CHECKPOINT_EXACT);
 		part->e.flags &= ~(uint32_t)CHECKPOINT_EXACT;
 	}
 	return 0;
@@ -100,7 +91,7 @@ void store_damage(struct store *s, struct store_open_report *rep, const char *fi
 
 static void ckpt_is_lost(struct store *s, struct store_open_report *rep, const char *why)
 {
-	s->clean_start = false;
+	s->recovery.was_clean = false;
 	store_damage(s, rep, "checkpoint", "%s: recovering all partitions from the beginning", why);
 }
 
@@ -124,7 +115,7 @@ static int ckpt_missing(struct store *s, struct store_open_report *rep)
 		       "recovering all partitions from the beginning");
 	else if (r > 0)
 		ckpt_is_lost(s, rep, "missing or empty");
-	s->clean_start = false;
+	s->recovery.was_clean = false;
 	return MIN(r, 0);
 }
 
@@ -137,7 +128,7 @@ static int unread(struct store_open_report *rep, const char *file, int err)
 
 static int load_marker(struct store *s, struct buf *b, struct store_open_report *rep)
 {
-	int err = store_read_marker(s, &s->clean_start, b);
+	int err = store_read_marker(s, &s->recovery.was_clean, b);
 
 	return err ? unread(rep, "clean-shutdown", err) : 0;
 }
@@ -171,7 +162,8 @@ static bool is_same_mount(const struct store *s, const uint8_t id[16])
 
 bool store_has_cache_of(const struct store *s, const uint8_t id[16])
 {
-	return is_same_mount(s, id) && (s->mount_id != DISK_MOUNT_UNKNOWN || s->goes_on);
+	return is_same_mount(s, id) &&
+	       (s->mount_id != DISK_MOUNT_UNKNOWN || s->recovery.is_resumed);
 }
 
 static int load_checkpoint(struct store *s, const struct buf *marker, struct store_open_report *rep)
@@ -190,7 +182,7 @@ static int load_checkpoint(struct store *s, const struct buf *marker, struct sto
 	slot = checkpoint_find(b.data, b.len, &h);
 	if (slot >= 0) {
 		tell_slot(&b, slot);
-		s->ckpt_held = true;
+		s->recovery.had_checkpoint = true;
 		/* One of another length is made anew. */
 		s->checkpoint.slot_len = checkpoint_is_whole(b.len) ? b.len / 2 : 0;
 		s->checkpoint.sequence = h.sequence;
@@ -198,8 +190,8 @@ static int load_checkpoint(struct store *s, const struct buf *marker, struct sto
 		s->marker_epoch = h.marker_epoch;
 		rep->is_remounted = !is_same_mount(s, h.boot_id);
 		/* A marker of another life came here with a copy, or a start went no further. */
-		if (s->clean_start && !store_marker_fits(marker, h.incarnation, h.boot_id)) {
-			s->clean_start = false;
+		if (s->recovery.was_clean && !store_marker_fits(marker, h.incarnation, h.boot_id)) {
+			s->recovery.was_clean = false;
 			LOG_AT(LOG_WARN, "clean-shutdown", 0,
 			       "is not from the broker run that wrote the checkpoint; running "
 			       "recovery");
@@ -247,9 +239,9 @@ static const char LOST[] = "data synced only to the journal is lost; starting a 
  * to tell of them. */
 static int sync_head(struct store *s)
 {
-	int err = s->clean_start ? 0 : disk_fsync(s->disk, s->journal.fd);
+	int err = s->recovery.was_clean ? 0 : disk_fsync(s->disk, s->journal.fd);
 
-	return err || s->clean_start ? err : disk_sync_dir(s->disk, ".");
+	return err || s->recovery.was_clean ? err : disk_sync_dir(s->disk, ".");
 }
 
 /* The head of the ring that is there, and the blocks that the file has; 0: it holds none. */
@@ -274,7 +266,7 @@ static int read_head(struct store *s, struct store_open_report *rep, uint64_t *r
 	free(heads);
 	if (err == -EBADMSG) {
 		store_damage(s, rep, "journal", "the header at position 0 is corrupt; %s",
-			     s->clean_start ? "starting a new journal" : LOST);
+			     s->recovery.was_clean ? "starting a new journal" : LOST);
 		*ret = (struct journal_head){ 0 };
 		err = 0;
 	}
@@ -301,12 +293,12 @@ static int recover_journal(struct store *s, struct store_open_report *rep, uint6
 		/* The file gets its name when it is whole; before, an empty one is the lock. */
 		store_damage(s, rep, "journal", "is truncated at position %llu; %s",
 			     (unsigned long long)st.size,
-			     s->clean_start ? "starting a new journal" : LOST);
-	} else if (s->journal.seed && !s->clean_start) {
+			     s->recovery.was_clean ? "starting a new journal" : LOST);
+	} else if (s->journal.seed && !s->recovery.was_clean) {
 		store_damage(s, rep, "journal", "is missing or empty; %s", LOST);
 	}
 	if (!err && ret->block_cnt && !journal_is_of(ret, s->journal.seed)) {
-		if (!s->clean_start)
+		if (!s->recovery.was_clean)
 			store_damage(s, rep, "journal",
 				     "is not the journal that was last in use, so it is not "
 				     "replayed; %s",
@@ -314,7 +306,7 @@ static int recover_journal(struct store *s, struct store_open_report *rep, uint6
 		*ret = (struct journal_head){ 0 };
 	}
 	s->journal.seed = ret->seed;
-	if (!err && !s->clean_start && ret->block_cnt)
+	if (!err && !s->recovery.was_clean && ret->block_cnt)
 		err = read_ring(s, ret, rep);
 	return err;
 }
@@ -415,7 +407,7 @@ int store_recover(struct store *s, struct store_open_report *rep)
 	buf_init(&marker);
 	if (!err)
 		err = load_marker(s, &marker, rep);
-	s->ckpt_held = rep->fresh;
+	s->recovery.had_checkpoint = rep->fresh;
 	if (!err)
 		err = load_checkpoint(s, &marker, rep);
 	buf_fini(&marker);
@@ -432,7 +424,7 @@ int store_recover(struct store *s, struct store_open_report *rep)
 	if (!err)
 		err = kept_resume(s, &goes_on);
 	if (goes_on) {
-		s->goes_on = rep->goes_on = true;
+		s->recovery.is_resumed = rep->goes_on = true;
 		/* The previous process may have been killed between writing and syncing the
 		 * checkpoint. This one acts on it, for example by deleting segments below the log
 		 * start. */
@@ -443,7 +435,7 @@ int store_recover(struct store *s, struct store_open_report *rep)
 		err = recover_journal(s, rep, &blocks, &old);
 	if (!err)
 		err = store_open_debts(s, rep);
-	rep->clean = s->clean_start;
+	rep->clean = s->recovery.was_clean;
 	if (err)
 		return err;
 	s->incarnation++;

@@ -31,7 +31,7 @@ static int reserve_debts(struct store *s)
 			continue;
 		}
 		/* A killed process may leave a torn slot, but a clean shutdown does not. */
-		if (debt_clear_torn(slot) && s->clean_start)
+		if (debt_clear_torn(slot) && s->recovery.was_clean)
 			LOG_AT(LOG_WARN, "debts", 0,
 			       "a copy of the slot at position %zu does not match its checksum",
 			       (size_t)i * DEBT_SLOT_LEN);
@@ -41,12 +41,12 @@ static int reserve_debts(struct store *s)
 		part = store_part_find(s, got[0].topic_id, got[0].partition);
 		/* Even after a clean shutdown, a partition without an exact checkpoint entry needs
 		 * its slots. The last run may never have opened it after an earlier crash. */
-		if (s->clean_start && part && part->exact)
+		if (s->recovery.was_clean && part && part->exact)
 			continue;
 		err = store_part_get(s, got[0].topic_id, got[0].partition, &part);
 		if (err)
 			return err;
-		s->debt_next[i] = (int16_t)part->debt_slot;
+		s->recovery.debt_next[i] = (int16_t)part->debt_slot;
 		part->debt_slot = i;
 		s->debts.taken[i / 64] |= 1ULL << (i % 64);
 		s->debts.free_cnt--;
@@ -54,12 +54,13 @@ static int reserve_debts(struct store *s)
 	return 0;
 }
 
-int store_debts_get(struct store *s, const struct part *part, struct debt **ret, unsigned *ret_cnt)
+int store_debts_get(struct store_recovery *r, const struct part *part, struct debt **ret,
+		    unsigned *ret_cnt)
 {
 	unsigned slots = 0, cnt = 0;
 	struct debt *v, got[2];
 
-	for (int i = part->debt_slot; i >= 0; i = s->debt_next[i])
+	for (int i = part->debt_slot; i >= 0; i = r->debt_next[i])
 		slots++;
 	*ret = NULL;
 	*ret_cnt = 0;
@@ -68,8 +69,9 @@ int store_debts_get(struct store *s, const struct part *part, struct debt **ret,
 	v = calloc(2 * (size_t)slots, sizeof(*v));
 	if (!v)
 		return -ENOMEM;
-	for (int i = part->debt_slot; i >= 0; i = s->debt_next[i]) {
-		unsigned n = debt_load((uint8_t *)s->debt_mem + (size_t)i * DEBT_SLOT_LEN, got);
+	for (int i = part->debt_slot; i >= 0; i = r->debt_next[i]) {
+		unsigned n =
+			debt_load((uint8_t *)r->store->debt_mem + (size_t)i * DEBT_SLOT_LEN, got);
 
 		for (unsigned k = 0; k < n; k++)
 			if (got[k].partition == part->e.partition &&
@@ -82,10 +84,10 @@ int store_debts_get(struct store *s, const struct part *part, struct debt **ret,
 	return 0;
 }
 
-void store_debts_give_back(struct store *s, struct part *part)
+void store_debts_give_back(struct store_recovery *r, struct part *part)
 {
-	for (int i = part->debt_slot; i >= 0; i = s->debt_next[i])
-		debt_give_back(&s->debts, i);
+	for (int i = part->debt_slot; i >= 0; i = r->debt_next[i])
+		debt_give_back(&r->store->debts, i);
 	part->debt_slot = -1;
 }
 

@@ -11,7 +11,7 @@ bool store_was_closed(struct store *s, const uint8_t topic_id[16], uint32_t part
 {
 	struct part *part = store_part_find(s, topic_id, partition);
 
-	return s->clean_start && part && part->exact;
+	return s->recovery.was_clean && part && part->exact;
 }
 
 int store_has(struct store *s, const char *topic, const uint8_t topic_id[16], uint32_t partition,
@@ -91,7 +91,7 @@ bool store_ends(struct store *s, const char *topic, const uint8_t topic_id[16], 
 	}
 	if (!(e->flags & CHECKPOINT_HAS_POINT))
 		return false;
-	if (!(s->clean_start && part->exact) && !ends_at_point(s, topic, e))
+	if (!(s->recovery.was_clean && part->exact) && !ends_at_point(s, topic, e))
 		return false;
 	*ret_start = e->start_offset;
 	*ret_end = MAX(e->point.next_offset, e->start_offset);

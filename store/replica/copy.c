@@ -538,11 +538,11 @@ int store_save_start(struct store *s, struct plog *p)
 /* After a killed process, the journal can have the only durable copy of an unopened log's data. */
 static bool is_journal_pinned(const struct store *s)
 {
-	if (!s->goes_on)
+	if (!s->recovery.is_resumed)
 		return false;
 	LIST_FOREACH(node, &s->journal.parts)
 		if (!LIST_ENTRY(node, struct part, ring_link)->plog)
-			return !s->opening_cnt;
+			return !s->recovery.opening_cnt;
 	return false;
 }
 
