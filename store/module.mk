@@ -30,7 +30,8 @@ PURE += store
 store_SRC := events.c files.c part_table.c saving.c snapshot.c store.c texts.c jobs/allocation.c \
 	jobs/cleaning.c jobs/delete.c jobs/descriptors.c jobs/erase.c jobs/indexing.c \
 	jobs/packing.c jobs/placeholder.c jobs/repair.c jobs/repair_schedule.c jobs/retention.c \
-	jobs/scrubbing.c jobs/sequences_job.c jobs/upkeep.c journal/backlog.c journal/checkpoint.c \
+	jobs/scrubbing.c jobs/sequences_job.c jobs/steady.c jobs/upkeep.c journal/backlog.c \
+	journal/checkpoint.c \
 	journal/checkpointing.c journal/journal.c journal/journaling.c journal/spooling.c \
 	journal/stall.c journal/sync.c \
 	recovery/kept.c recovery/opening.c recovery/recovery.c recovery/recovery_debts.c \

@@ -122,7 +122,7 @@ int store_raise_start(struct store *s, struct plog *p, int64_t offset, uint64_t 
 		return 0;
 	r = plog_roll(p, s->now_ms);
 	if (!r)
-		raise_begin(s, part, offset, pos);
+		raise_begin(&s->retention, part, offset, pos);
 	return r;
 }
 

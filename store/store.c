@@ -64,10 +64,13 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	d->relieve_ctx = s;
 	s->config = *config;
 	s->journal.store = s->checkpoint.store = s->sync.store = s->backlog.store = s;
-	s->spooling.store = s->stall.store = s->recovery.store = s;
+	s->spooling.store = s->stall.store = s->recovery.store = s->allocation.store = s;
+	s->clean.store = s->scrub.store = s->sequences.store = s->indexing.store = s;
+	s->descriptors.store = s->erasure.store = s->deletion.store = s->steady.store = s;
+	s->retention.store = s->reserve.store = s->describing.store = s;
 	s->horizon_ms = INT64_MAX;
-	s->journal.fd = s->journal.old_fd = s->journal.creation.fd = s->checkpoint.fd = s->debt_fd =
-		-1;
+	s->journal.fd = s->journal.old_fd = s->journal.creation.fd = s->checkpoint.fd =
+		s->describing.fd = -1;
 	s->checkpoint.growth.fd = s->spooling.fd = -1;
 	list_init(&s->parts);
 	list_init(&s->journal.want);
@@ -76,14 +79,14 @@ static struct store *store_new(struct disk *d, const struct store_config *config
 	list_init(&s->sync.queue);
 	list_init(&s->sync.late);
 	list_init(&s->journal.parts);
-	list_init(&s->raising);
+	list_init(&s->retention.raising);
 	list_init(&s->sequences.queue);
 	list_init(&s->backlog.dirty);
 	list_init(&s->sync.unsynced);
 	list_init(&s->descriptors.written);
-	list_init(&s->owing);
-	list_init(&s->gone);
-	list_init(&s->asks);
+	list_init(&s->describing.owing);
+	list_init(&s->deletion.gone);
+	list_init(&s->retention.asks);
 	list_init(&s->recovery.opening);
 	list_init(&s->notes);
 	list_init(&s->free_notes);
@@ -124,18 +127,16 @@ void store_free(struct store *s)
 	free(s->erasure.keys.v);
 	packing_free(s->clean.packing);
 	mending_free(s->clean.mending);
-	if (s->scrub.scrub)
-		scrub_end(s);
-	segment_unhold(s->scrub.again);
-	asks_free(s);
-	sequences_job_free(s);
+	scrub_stop(&s->scrub);
+	asks_free(&s->retention);
+	sequences_job_free(&s->sequences);
 	parts_free(s, &s->parts);
-	parts_free(s, &s->gone);
+	parts_free(s, &s->deletion.gone);
 	notes_free(&s->notes);
 	notes_free(&s->free_notes);
-	if (s->debt_mem)
-		disk_unmap(s->disk, s->debt_mem, DEBT_FILE_LEN);
-	fd_free(s, s->debt_fd);
+	if (s->describing.mem)
+		disk_unmap(s->disk, s->describing.mem, DEBT_FILE_LEN);
+	fd_free(s, s->describing.fd);
 	fd_free(s, s->checkpoint.fd);
 	fd_free(s, s->checkpoint.growth.fd);
 	fd_free(s, s->journal.creation.fd);
@@ -148,8 +149,8 @@ void store_free(struct store *s)
 	buf_fini(&s->checkpoint.buf);
 	buf_fini(&s->deletion.topics);
 	buf_fini(&s->deletion.names);
-	buf_fini(&s->unswept);
-	buf_fini(&s->removed);
+	buf_fini(&s->deletion.unswept);
+	buf_fini(&s->retention.removed);
 	key_pool_fini(&s->indexing.pool);
 	batch_cache_free(s->cache);
 	free(s->journal.creation.zeros);
@@ -218,7 +219,7 @@ int store_open(struct disk *d, const struct store_config *config, int64_t now_ms
 	if (!err)
 		err = store_read_meta(s, &found, ret);
 	if (!err) {
-		steady_open(s);
+		steady_open(&s->steady);
 		err = store_open_locked(s, found, ret);
 	}
 	if (err) {
@@ -239,28 +240,28 @@ void store_appended(struct store *s, struct plog *p, size_t len)
 	s->spooling.append_cnt += p->config.may_spool;
 	part->dirty_bytes += len;
 	s->backlog.dirty_bytes += len;
-	s->space_bytes += len;
-	s->space_left -= MIN(s->space_left, len + STORE_SPACE_SLACK);
+	s->reserve.appended_bytes += len;
+	s->reserve.left_bytes -= MIN(s->reserve.left_bytes, len + STORE_SPACE_SLACK);
 	if (list_is_empty(&part->dirty_link)) {
 		part->dirty_base = p->segs[p->seg_cnt - 1]->base_offset;
 		list_put(&s->backlog.dirty, &part->dirty_link);
 	}
 	sync_later(&s->sync, part, len);
-	allocation_on_append(s, p, len);
+	allocation_on_append(&s->allocation, p, len);
 	if (!plog_owes(p)) {
 		if (!list_is_empty(&p->debt_link))
 			list_remove(&p->debt_link);
 	} else if (list_is_empty(&p->debt_link) || part->debt_since_ms != p->debt.timestamp_ms) {
 		list_remove(&p->debt_link);
 		part->debt_since_ms = p->debt.timestamp_ms;
-		list_put(&s->owing, &p->debt_link);
+		list_put(&s->describing.owing, &p->debt_link);
 	}
 }
 
 /* Prepares an append that needs this version of the directory. */
 static int append_begin(struct store *s, struct plog *p, unsigned version)
 {
-	const int err = s->failed ? -EIO : space_check(s);
+	const int err = s->failed ? -EIO : space_check(&s->reserve);
 
 	return err ?: store_require_version(s, version) ?: store_part_make(s, p);
 }
@@ -279,7 +280,7 @@ int store_append_lines(struct store *s, struct plog *p, int64_t now_ms, const st
 		       int iov_cnt, size_t len, uint32_t cnt, const struct plog_producer *producer,
 		       bool late, struct plog_appended *ret)
 {
-	int err = s->failed ? -EIO : space_check(s);
+	int err = s->failed ? -EIO : space_check(&s->reserve);
 
 	if (!err)
 		err = store_part_make(s, p);
@@ -315,7 +316,7 @@ int store_append_records(struct store *s, struct plog *p, int64_t now_ms, const 
 			 uint32_t cnt, const struct plog_producer *producer,
 			 struct plog_appended *ret)
 {
-	int err = s->failed ? -EIO : space_check(s);
+	int err = s->failed ? -EIO : space_check(&s->reserve);
 
 	return err ? err : append_records(s, p, now_ms, recs, cnt, producer, ret);
 }
@@ -435,11 +436,8 @@ int store_close(struct store *s)
 
 	s->disk->nowait = false;
 	store_drain(s);
-	if (s->scrub.scrub)
-		scrub_end(s);
-	segment_unhold(s->scrub.again);
-	s->scrub.again = NULL;
-	err = s->failed ? -EIO : spooling_stop(&s->spooling) ?: clean_stop(s);
+	scrub_stop(&s->scrub);
+	err = s->failed ? -EIO : spooling_stop(&s->spooling) ?: clean_stop(&s->clean);
 	PART_FOREACH(part, &s->parts, all) {
 		s->disk->round++; /* nobody holds a descriptor of the one before */
 		if (part->plog && !err)
@@ -462,11 +460,11 @@ int store_close(struct store *s)
 		err = disk_sync_dir(s->disk, ".");
 	if (!err)
 		err = ckpt_write_now(&s->checkpoint);
-	if (!err && s->debt_mem)
-		err = disk_fsync(s->disk, s->debt_fd);
+	if (!err && s->describing.mem)
+		err = disk_fsync(s->disk, s->describing.fd);
 	if (!err)
 		err = store_write_marker(s);
-	steady_close(s);
+	steady_close(&s->steady);
 	if (err)
 		LOG_AT(LOG_ERROR, "store", err,
 		       "unclean shutdown; recovery will run at the next startup");
@@ -481,12 +479,12 @@ void store_stats(const struct store *s, struct store_stats *ret)
 	ret->journal_bytes =
 		s->journal.state == RING_ON ? s->journal.ring.block_cnt * JOURNAL_BLOCK : 0;
 	ret->journal_used = s->journal.state == RING_ON ? journal_used(&s->journal.ring) : 0;
-	ret->total_bytes = s->space.total_bytes;
-	ret->free_bytes = s->space.free_bytes;
-	ret->total_inodes = s->space.total_inodes;
-	ret->free_inodes = s->space.free_inodes;
+	ret->total_bytes = s->reserve.space.total_bytes;
+	ret->free_bytes = s->reserve.space.free_bytes;
+	ret->total_inodes = s->reserve.space.total_inodes;
+	ret->free_inodes = s->reserve.space.free_inodes;
 	ret->plogs = s->plog_cnt;
-	ret->full = s->space_full;
+	ret->full = s->reserve.is_full;
 }
 
 const uint8_t *store_cluster_id(const struct store *s)

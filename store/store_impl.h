@@ -1,24 +1,29 @@
 /*
- * The inside of the store, shared by store.c, unopened.c, delete.c, files.c, recovery.c, kept.c,
- * sync.c, journaling.c, retention.c, upkeep.c, cleaning.c and copy.c. Nobody else includes this.
- *
- * Raising a log start (enum raise_state): R_SYNC (in place) -> R_SEQUENCES (sequences_job.c) ->
- * R_CKPT_WAIT -> R_CKPT (on its way) -> R_FORGET (waits for the ring) -> R_FORGET_WRITE ->
- * plog_raise_start(). Of a partition that is to be cleaned (part->cleaning) the start stays, and
- * the last step is clean_raised().
+ * The inside of the store. struct store holds what all its parts share: the disk, the partitions,
+ * the clock and the events. The journal, recovery and each background job own their state, and
+ * their headers explain them. upkeep.c gives each part its ticks and its completed requests.
  */
 #ifndef TOPICFS_STORE_STORE_IMPL_H
 #define TOPICFS_STORE_STORE_IMPL_H
 
 #include "lib/base/table.h"
-#include "lib/record/erased.h"
+#include "store/jobs/allocation.h"
+#include "store/jobs/cleaning.h"
+#include "store/jobs/delete.h"
+#include "store/jobs/descriptors.h"
+#include "store/jobs/erasing.h"
+#include "store/jobs/indexing.h"
+#include "store/jobs/retention.h"
+#include "store/jobs/scrubbing.h"
+#include "store/jobs/sequences_job.h"
+#include "store/jobs/steady.h"
+#include "store/jobs/upkeep.h"
 #include "store/journal/backlog.h"
 #include "store/journal/checkpointing.h"
 #include "store/journal/journaling.h"
 #include "store/journal/spooling.h"
 #include "store/journal/stall.h"
 #include "store/journal/sync.h"
-#include "store/log/cleaner.h"
 #include "store/log/damage.h"
 #include "store/log/segment.h"
 #include "store/recovery/recovery.h"
@@ -30,11 +35,6 @@
 #define STORE_DEBT_AGE_MS 5
 /* Where that is not possible now, it is tried again after this time. */
 #define STORE_DEBT_RETRY_MS 50
-/* statfs is asked again after this time, or so many appended bytes. */
-#define STORE_SPACE_AGE_MS 100
-#define STORE_SPACE_BYTES (16U * MIB)
-/* An append may take this much beyond its length: blocks for a directory and new files. */
-#define STORE_SPACE_SLACK (16U * KIB)
 /* The same of what is copied out of cleaned segments. */
 #define STORE_CLEANED_BYTES (4U * MIB)
 /* Partitions from which on a stop has the file system write out all of them at once. */
@@ -45,11 +45,6 @@
 #define STORE_BATCH_MIN 8U
 /* A step of the wall clock against the other one that is told. */
 #define STORE_CLOCK_JUMP_MS 2000
-/* After a jump forward the clock counts for what expires when it has been steady for so long. */
-#define STORE_STEADY_MS (3600 * 1000LL)
-/* Closed segments are read again from so long after a start on, when its logs are open; where there
- * is none, it is looked again after that time. */
-#define STORE_SCRUB_LOOK_MS 60000
 /* Idle descriptors are closed that often. */
 #define STORE_IDLE_MS 10000
 
@@ -64,16 +59,10 @@ struct store_note {
 	unsigned asks;	/* that it waits for; see retention.c */
 };
 
-enum raise_state { R_NONE, R_SYNC, R_SEQUENCES, R_CKPT_WAIT, R_CKPT, R_FORGET, R_FORGET_WRITE };
-
-/* What a log is made ready for by the states of a raised start. */
-enum clean_job { CLEAN_RECORDS, CLEAN_PACK, CLEAN_MEND, CLEAN_TRIM, CLEAN_ERASE };
-
 #define NO_BLOCK UINT64_MAX
 
 struct kept_part;
 struct sequences;
-struct sequences_job;
 
 /* A plog and the way back from it. */
 struct plog_box {
@@ -90,7 +79,7 @@ struct part {
 	struct plog *plog;	   /* owned; NULL: not opened in this life */
 	bool exact;		   /* not opened: the log ends at e.point */
 	bool unmade;		   /* open and empty; its directory comes with the first append */
-	bool deleted;		   /* in store->gone: freed when nothing is on its way */
+	bool deleted;		   /* in store->deletion.gone: freed when nothing is on its way */
 	bool is_replayed;	   /* the journal had bytes for it at startup */
 	char *recover_dir;	   /* owned; during replay only: names, ended by an empty one */
 	int debt_slot;		   /* of the life before, not opened since: the first; -1: none */
@@ -137,7 +126,7 @@ struct part {
 	int64_t debt_since_ms;
 
 	enum raise_state raise;
-	struct list raise_link; /* in store->raising */
+	struct list raise_link; /* in store->retention.raising */
 	bool raise_expires;	/* by retention */
 	int64_t raise_offset;	/* while putting back: base of the first segment that stays */
 	uint64_t raise_pos;
@@ -175,20 +164,6 @@ static inline struct part *part_at(const struct list *head, struct list *node, s
 	     p && (next_ = part_at(head, p->link.next, offsetof(struct part, link)), true);        \
 	     p = next_)
 
-/* The background work of delete.c. */
-struct deletion {
-	struct buf topics; /* the deleted topics that have directories left to rename */
-	bool has_renamed;  /* there may be "….gone" directories that `names` lacks */
-	bool can_free;	   /* the last slice of store.gone was not enough */
-	int64_t retry_ms;  /* when to retry the renames that a full disk has rejected, or 0 */
-	bool is_running;   /* a helper thread owns the fields below */
-	struct disk_req req;
-	bool must_list;
-	struct buf names; /* the directories to remove, each with its NUL */
-	size_t pos;	  /* the next of them */
-	int sync_err;
-};
-
 /* A helper thread owns `err` while is_running is set. */
 struct saving {
 	struct disk_req req;
@@ -211,53 +186,11 @@ struct store {
 	uint32_t marker_epoch; /* see log/marker.h */
 
 	struct batch_cache *cache; /* shared by all logs; owned */
-	struct debt_table debts;
-	void *debt_mem; /* the mapping */
-	int debt_fd;
 
 	struct hash_table table;
 	uint32_t part_cnt, plog_cnt;
 	uint32_t unmade_cnt; /* of part_cnt; no checkpoint knows them */
 	struct list parts;
-	struct list raising, owing, gone;
-
-	struct {
-		struct part *part;	 /* being cleaned; NULL: none */
-		struct cleaner *cleaner; /* owned; NULL while what it needs is made stable */
-		struct packing *packing; /* the same, instead of it, of CLEAN_PACK */
-		struct mending *mending; /* ... and of CLEAN_MEND */
-		enum clean_job job;
-		struct disk_req req;
-		bool is_busy, is_ready; /* the request is under way; or waits for room */
-		bool has_worked;	/* the last tick ran the cleaner */
-		unsigned tries;		/* to have bytes read in */
-		int64_t due_ms;		/* mono */
-	} clean;
-
-	struct {
-		struct scrub *scrub;   /* owned; NULL: between two segments */
-		struct segment *seg;   /* held meanwhile */
-		struct segment *again; /* has its turn next: it is suspect; held; or NULL */
-		bool was_packed;
-		struct disk_req req;
-		bool is_busy, has_begun;
-		uint64_t next;		 /* number of a closed segment */
-		int64_t due_ms, turn_ms; /* mono; turn_ms: of the next segment */
-	} scrub;
-
-	struct {
-		struct list queue;
-		struct sequences_job *job; /* owned; NULL: idle */
-		struct disk_req req;
-		bool is_unsubmitted; /* the disk's queue was full */
-		bool has_unsynced;   /* some part has has_unsynced_sequences */
-	} sequences;
-
-	struct {
-		struct disk_req req;
-		bool is_running;
-		const struct plog *log; /* its appends wait; only compared, and may be NULL */
-	} allocation;
 
 	/* Truncations in the background (copy.c). */
 	struct {
@@ -269,40 +202,6 @@ struct store {
 		struct disk_req req;
 	} cuts;
 
-	struct {
-		struct list *next;   /* in store.parts; NULL: no check is running */
-		struct disk_req req; /* loads uncached bytes for that part */
-		bool is_reading;
-		unsigned miss_cnt;
-	} retention;
-
-	struct {
-		struct key_pool pool;
-		struct disk_req req; /* loads uncached bytes */
-		bool is_reading;
-		unsigned miss_cnt;
-		bool has_worked;	   /* in the last tick */
-		int64_t retry_ms, rest_ms; /* mono */
-	} indexing;
-
-	struct {
-		struct list *idle_next, *search_next; /* in store.parts, or NULL */
-		struct list written; /* the parts whose files need a sync to close, oldest first */
-		unsigned early_cnt;  /* how many of them sync_early() still takes */
-	} descriptors;
-
-	struct {
-		bool is_wanted, has_spooled;
-		/* The blocks of this ring that remain. Those before 0 are what the file had before.
-		 */
-		uint64_t seed;
-		int64_t next_block, end_block; /* -1: the end has yet to be taken */
-		bool has_zeroed;	       /* in the last turn */
-		/* For CLEAN_ERASE. Its index is 0 if the log has got other records since. */
-		struct erased_keys keys;
-		bool wants_turn; /* an erasure has found the cleaner busy */
-	} erasure;
-
 	/* The parts. Each has a pointer back to the store. */
 	struct journaling journal;
 	struct checkpointing checkpoint;
@@ -311,7 +210,18 @@ struct store {
 	struct spooling spooling;
 	struct stall stall;
 	struct store_recovery recovery;
-	/* End of the parts. */
+	struct allocation allocation;
+	struct cleaning clean;
+	struct scrubbing scrub;
+	struct snapshotting sequences;
+	struct indexing indexing;
+	struct descriptors descriptors;
+	struct erasing erasure;
+	struct deletion deletion;
+	struct steady steady;
+	struct retention retention;
+	struct reserve reserve;
+	struct describing describing;
 
 	struct saving savings[STORE_SAVE_CNT];
 	struct list notes, free_notes;
@@ -319,51 +229,13 @@ struct store {
 
 	int64_t now_ms, mono_ms, skew_ms; /* as of the last tick; skew_ms = now - mono */
 	bool ticked;
-	struct {
-		bool is_held;	       /* the wall clock is ahead, and does not count yet */
-		int64_t skew_ms;       /* of the clock that counts; to mono_ms */
-		int64_t since_ms;      /* mono: the last jump */
-		int64_t told_ms;       /* what meta.properties was told last; 0: nothing to go by */
-		int64_t saved_ms;      /* the time of meta.properties at startup */
-		int64_t floor_skew_ms; /* the true time is at least mono_ms plus this */
-		bool is_wrong;	       /* that the wall clock is wrong has been reported */
-		struct store_clocks others;
-	} steady;
-	int64_t horizon_ms; /* store_set_horizon() */
-	struct list asks;   /* starts that are to be raised */
-	struct buf removed; /* what retention has deleted and not told yet */
-	int64_t retention_due_ms, space_due_ms, idle_due_ms;
-	int64_t describe_due_ms; /* not before; 0 unless the last try met a full disk or table */
-	uint64_t space_bytes;	 /* appended since statfs was asked */
-	uint64_t space_left;	 /* what appends may still take before statfs is asked again */
-	struct disk_space space;
-	bool space_full;
-	struct buf unswept; /* the directories that belong to no partition (delete.c) */
-	bool is_swept;
-	struct deletion deletion;
+	int64_t horizon_ms;		 /* store_set_horizon() */
 	bool keeps_dropped, has_dropped; /* dropped.h */
 	struct store_stats stats;
 };
 
-/* jobs/ */
-void allocation_on_append(struct store *s, struct plog *p, size_t len);
-void allocation_on_disk(struct store *s);
-/* Returns false if the request is of another kind. */
+/* saving.c. Returns false if the request is of another kind. */
 bool saving_on_disk(struct store *s, struct disk_req *req);
-
-/* erase.c */
-void erasure_tick(struct store *s);
-/* CLEAN_ERASE has gone through all its segments. */
-void erasure_on_rewritten(struct store *s);
-
-/* indexing.c */
-void indexing_tick(struct store *s);
-int64_t indexing_deadline(const struct store *s);
-
-/* delete.c */
-void deletion_tick(struct store *s);
-int64_t deletion_deadline(const struct store *s);
-void deletion_on_disk(struct store *s);
 
 /* part_table.c */
 struct part *store_part_find(const struct store *s, const uint8_t topic_id[16], uint32_t partition);
@@ -475,24 +347,21 @@ MUST_CHECK int store_part_make(struct store *s, struct plog *p);
 /* Syncs what of the log is not stable, in place. Blocking. */
 MUST_CHECK int store_plog_settle(struct disk *d, struct plog *p);
 
-/* delete.c */
-/* Takes the partition out of use and renames its directory. part may be NULL. */
-int store_delete_dir(struct store *s, const char *dir, const uint8_t topic_id[16],
-		     uint32_t partition, struct part *part);
-
-/* cleaning.c */
-void clean_tick(struct store *s);
-/* When clean_tick() wants to be called. */
-int64_t clean_deadline(const struct store *s);
-void clean_on_disk(struct store *s);
-/* Begins with the log, whose segments below `end` are to be changed. Nothing else is under way. */
-void clean_begin(struct store *s, struct part *part, int64_t end, enum clean_job job);
-/* All that cleaning needs is stable. */
-void clean_raised(struct store *s, struct part *part);
-/* The partition is being deleted. */
-void clean_deleted(struct store *s, struct part *part);
-/* Ends, or takes back, what is begun. Blocking; no request is under way. */
-MUST_CHECK int clean_stop(struct store *s);
+/* sequences_log.c */
+void sequences_path(const struct plog *p, char ret[SEGMENT_PATH_MAX]);
+/* Decodes the result of reading the snapshot. *ret stays empty if the file is missing, corrupt or
+ * ahead of the log. */
+MUST_CHECK int sequences_take_file(const struct plog *p, int read_err, const struct buf *b,
+				   struct sequences *ret);
+/* Applies the batches from t->offset up to end. Returns -EINPROGRESS after bytes_max bytes of
+ * batch metadata, and -EAGAIN as disk.h describes. */
+MUST_CHECK int sequences_replay(struct store *s, struct plog *p, int64_t end, int64_t bytes_max,
+				struct sequences *t);
+/* Syncs the snapshots of new replicas, before a checkpoint makes their starts durable. Blocking. */
+MUST_CHECK int sequences_settle(struct store *s);
+/* Deletes the snapshot if it covers offsets past end, because other records will get those offsets.
+ * Blocking. */
+MUST_CHECK int sequences_cut(struct disk *d, const struct plog *p, int64_t end);
 
 /* packing.c */
 /* A log with closed segments that are to be packed; *ret_end: the base offset behind them. */
@@ -521,11 +390,11 @@ MUST_CHECK int mending_step(struct store *s, struct mending *m, struct disk_req 
 			    bool *ret_has_req, bool *ret_end);
 bool mending_is_committed(const struct mending *m);
 /* The offset from which on another copy is to give records; -1: none now. */
-int64_t mending_lacks(const struct mending *m);
+int64_t mending_needed_offset(const struct mending *m);
 /* No replica has those records. The next step fails. */
 void mending_refuse(struct store *s, struct mending *m);
-/* These two are called while mending_lacks() has an offset; see store_on_repair_source() and
- * store_on_purged(). The second returns whether it has canceled the rewrite. */
+/* These two are called while mending_needed_offset() has an offset; see store_on_repair_source()
+ * and store_on_purged(). The second returns whether it has canceled the rewrite. */
 void mending_set_source(struct mending *m, uint32_t node);
 bool mending_on_purged(struct store *s, struct mending *m, int64_t purged_end);
 /* The records before this offset are not needed. */
@@ -535,75 +404,7 @@ MUST_CHECK int mending_put(struct store *s, struct mending *m, const void *data,
 /* For a stop: ends what was begun, or removes it. Blocking; no request is under way. */
 MUST_CHECK int mending_stop(struct mending *m);
 
-/* scrubbing.c */
-void scrub_tick(struct store *s);
-/* When scrub_tick() wants to be called. */
-int64_t scrub_deadline(const struct store *s);
-void scrub_on_disk(struct store *s);
-/* What is being read is left; no request is under way. */
-void scrub_end(struct store *s);
-
-/* sequences_log.c */
-void sequences_path(const struct plog *p, char ret[SEGMENT_PATH_MAX]);
-/* Decodes the result of reading the snapshot. *ret stays empty if the file is missing, corrupt or
- * ahead of the log. */
-MUST_CHECK int sequences_take_file(const struct plog *p, int read_err, const struct buf *b,
-				   struct sequences *ret);
-/* Applies the batches from t->offset up to end. Returns -EINPROGRESS after bytes_max bytes of
- * batch metadata, and -EAGAIN as disk.h describes. */
-MUST_CHECK int sequences_replay(struct store *s, struct plog *p, int64_t end, int64_t bytes_max,
-				struct sequences *t);
-/* Syncs the snapshots of new replicas, before a checkpoint makes their starts durable. Blocking. */
-MUST_CHECK int sequences_settle(struct store *s);
-/* Deletes the snapshot if it covers offsets past end, because other records will get those offsets.
- * Blocking. */
-MUST_CHECK int sequences_cut(struct disk *d, const struct plog *p, int64_t end);
-
-/* sequences_job.c */
-/* A sync in place has finished. Starts the job if it is due, and ends R_SEQUENCES if it is not. */
-void sequences_job_on_synced(struct store *s, struct part *part);
-void sequences_job_on_disk(struct store *s);
-void sequences_job_tick(struct store *s);
-/* Whether the job is queued or running for this partition. */
-bool sequences_job_has(const struct store *s, const struct part *part);
-/* Ends the partition's job early, unless retention or compaction waits for it. */
-void sequences_job_cancel(struct store *s, struct part *part);
-/* No request may be in flight. */
-void sequences_job_free(struct store *s);
-
-/* retention.c */
-/* Before anything is written: what the life before knew of the time. */
-void steady_open(struct store *s);
-/* At each tick; jump_ms: of the wall clock against the other one since the last. */
-void steady_tick(struct store *s, int64_t jump_ms);
-void steady_close(struct store *s);
-void retention_tick(struct store *s);
-int64_t retention_deadline(const struct store *s);
-/* On a full disk, advances the trimming of a segment that exceeds retention.bytes. Returns false if
- * there is none. No cleaning may be in progress. */
-bool retention_trim(struct store *s);
-/* Starts the steps that raise the log's start, or that prepare a rewrite if the start stays. */
-void raise_begin(struct store *s, struct part *part, int64_t offset, uint64_t pos);
-/* A log's start was raised, over so many records and bytes. */
-void retention_done(struct store *s, struct part *part, uint64_t records, uint64_t bytes);
-
-/* Begins what was asked for, and tells of what is done. */
-void asks_step(struct store *s);
-void asks_free(struct store *s);
-
-/* descriptors.c */
-void idle_tick(struct store *s);
-/* disk->relieve */
-bool store_relieve(void *ctx);
-
-/* upkeep.c */
-void raise_step(struct store *s, struct part *part);
-MUST_CHECK int space_check(struct store *s);
-/* The same for a copy, which may take half of the reserve. */
-MUST_CHECK int space_check_copy(struct store *s);
-
-/* ---- copy.c ---- */
-
+/* copy.c */
 /* Starts the sync in place that an import waits for. Returns -EINPROGRESS. */
 MUST_CHECK int store_defer_import(struct store *s, struct part *part);
 /* Like store_forget_log(), for logs that are not open. Blocking. */

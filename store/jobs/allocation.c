@@ -1,10 +1,3 @@
-/*
- * Preallocates the active .data of a log with large appends, and frees the rest after a roll. ext4
- * otherwise reserves blocks one at a time, which costs a tenth of each write.
- *
- * Both calls can wait for the device while they hold the file's lock, so they run on a helper
- * thread, and the log's writers wait meanwhile. Nothing depends on their success.
- */
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 
@@ -26,9 +19,9 @@ static void run(struct disk *d, void *arg)
 }
 
 /* Allocates len bytes past the segment's end. If len is 0, it frees all such space. */
-static void submit(struct store *s, struct segment *seg, uint64_t len)
+static void submit(struct allocation *a, struct segment *seg, uint64_t len)
 {
-	struct disk_req *req = &s->allocation.req;
+	struct disk_req *req = &a->req;
 
 	*req = (struct disk_req){ .op = DISK_OP_CALL,
 				  .fd = seg->data_fd,
@@ -40,21 +33,21 @@ static void submit(struct store *s, struct segment *seg, uint64_t len)
 				  .is_urgent = true };
 	/* The truncation would load an evicted last page, which a watch must notice. */
 	if (req->fd >= 0 && !len && seg->data_len)
-		disk_is_warm(s->disk, req->fd, seg->data_len - 1, 1);
-	if (req->fd < 0 || store_submit(s, req, s))
+		disk_is_warm(a->store->disk, req->fd, seg->data_len - 1, 1);
+	if (req->fd < 0 || store_submit(a->store, req, a))
 		return;
-	s->allocation.is_running = true;
-	s->allocation.log = len ? seg->plog : NULL;
+	a->is_running = true;
+	a->log = len ? seg->plog : NULL;
 	seg->data_ahead = len ? seg->data_len + len : 0;
 	if (!len)
 		seg->data_alloc = 0;
 }
 
-static void extend(struct store *s, struct segment *seg)
+static void extend(struct allocation *a, struct segment *seg)
 {
 	uint64_t len = MIN(MAX(seg->data_len / 8, STEP_MIN), STEP_MAX);
 	uint64_t max = plog_segment_max(seg->plog);
-	struct disk *d = s->disk;
+	struct disk *d = a->store->disk;
 
 	if (MAX(seg->data_len, seg->data_ahead) >= max)
 		return;
@@ -62,28 +55,29 @@ static void extend(struct store *s, struct segment *seg)
 	if (d->is_limited && d->ahead_left < len)
 		return;
 	d->ahead_left -= MIN(len, d->ahead_left);
-	submit(s, seg, len);
+	submit(a, seg, len);
 }
 
-void allocation_on_append(struct store *s, struct plog *p, size_t len)
+void allocation_on_append(struct allocation *a, struct plog *p, size_t len)
 {
 	struct segment *seg = plog_active(p);
 	struct segment *sealed = p->seg_cnt > 1 ? p->segs[p->seg_cnt - 2] : NULL;
 
-	if (s->allocation.is_running)
+	if (a->is_running)
 		return;
 	if (sealed && sealed->data_ahead && sealed->data_fd >= 0)
-		submit(s, sealed, 0);
+		submit(a, sealed, 0);
 	else if (len >= LARGE_APPEND && seg->data_len >= STEP_MIN &&
 		 seg->data_len + len > seg->data_ahead)
-		extend(s, seg);
+		extend(a, seg);
 }
 
-void allocation_on_disk(struct store *s)
+void allocation_on_disk(struct allocation *a)
 {
-	s->allocation.is_running = false;
-	s->allocation.log = NULL;
-	backlog_wake(&s->backlog);
+	PRE(a->is_running);
+	a->is_running = false;
+	a->log = NULL;
+	backlog_wake(&a->store->backlog);
 }
 
 bool store_is_allocating(struct store *s, const struct plog *p)

@@ -1,14 +1,3 @@
-/*
- * When logs are cleaned, or packed (packing.c), or mended (repair.c), and what must be stable
- * before: one log at a time, in slices of the tick.
- *
- *   C_IDLE --due--> C_RAISE --stable--> C_WORK --end, or an error--> C_IDLE
- *
- * C_RAISE goes through the states of a raised log start (enum raise_state), without raising it: all
- * of the log is synced in place, the checkpoint says so, and the journal forgets the segments that
- * are to be cleaned. From then on recovery neither begins in one of them nor puts anything back
- * into it, whatever generation it has.
- */
 #include "lib/base/clock.h"
 #include "lib/base/log.h"
 #include "store/log/clean.h"
@@ -177,68 +166,68 @@ static struct part *find_due(struct store *s, int64_t *ret_end)
 	return best;
 }
 
-void clean_begin(struct store *s, struct part *part, int64_t end, enum clean_job job)
+void clean_begin(struct cleaning *c, struct part *part, int64_t end, enum clean_job job)
 {
 	struct plog *p = part->plog;
 
-	PRE(!s->clean.part);
-	s->clean.due_ms = s->mono_ms;
-	s->clean.job = job;
-	s->clean.part = part;
+	PRE(!c->part);
+	c->due_ms = c->store->mono_ms;
+	c->job = job;
+	c->part = part;
 	part->cleaning = true;
 	part->clean_base = end;
-	raise_begin(s, part, p->start_offset, p->start_pos);
+	raise_begin(&c->store->retention, part, p->start_offset, p->start_pos);
 }
 
-static void clean_end(struct store *s)
+static void clean_end(struct cleaning *c)
 {
-	struct part *part = s->clean.part;
+	struct part *part = c->part;
 	struct cleaner_stats st = { 0 };
 
-	if (s->clean.cleaner)
-		cleaner_stats(s->clean.cleaner, &st);
-	if (s->clean.packing)
-		packing_tell(s->clean.packing, &s->stats);
-	s->stats.segments_cleaned += st.segments;
-	s->stats.bytes_cleaned += st.bytes_before - MIN(st.bytes_before, st.bytes_after);
-	cleaner_free(s->clean.cleaner);
-	packing_free(s->clean.packing);
-	mending_free(s->clean.mending);
-	free(s->erasure.keys.v);
-	s->erasure.keys = (struct erased_keys){};
+	PRE(part->cleaning);
+	if (c->cleaner)
+		cleaner_stats(c->cleaner, &st);
+	if (c->packing)
+		packing_tell(c->packing, &c->store->stats);
+	c->store->stats.segments_cleaned += st.segments;
+	c->store->stats.bytes_cleaned += st.bytes_before - MIN(st.bytes_before, st.bytes_after);
+	cleaner_free(c->cleaner);
+	packing_free(c->packing);
+	mending_free(c->mending);
+	free(c->store->erasure.keys.v);
+	c->store->erasure.keys = (struct erased_keys){};
 	part->cleaning = false;
-	s->clean.cleaner = NULL;
-	s->clean.packing = NULL;
-	s->clean.mending = NULL;
-	s->clean.part = NULL;
+	c->cleaner = NULL;
+	c->packing = NULL;
+	c->mending = NULL;
+	c->part = NULL;
 	/* There may be more to do. */
-	s->clean.due_ms = clock_add(s->mono_ms,
-				    st.segments || s->clean.job != CLEAN_RECORDS ? 0 : check_ms(s));
+	c->due_ms = clock_add(c->store->mono_ms,
+			      st.segments || c->job != CLEAN_RECORDS ? 0 : check_ms(c->store));
 }
 
 /* What is begun is removed, and the log stays as it is. */
-static void clean_give_up(struct store *s, int err)
+static void clean_give_up(struct cleaning *c, int err)
 {
 	static const char *const done[] = { [CLEAN_RECORDS] = "compacted",
 					    [CLEAN_PACK] = "compressed",
 					    [CLEAN_MEND] = "repaired",
 					    [CLEAN_TRIM] = "trimmed",
 					    [CLEAN_ERASE] = "erased" };
-	const char *what = done[s->clean.job];
-	struct part *part = s->clean.part;
+	const char *what = done[c->job];
+	struct part *part = c->part;
 
 	if (err == -EIO)
 		LOG_AT(LOG_ERROR, part->plog->dir, err, "cannot be %s: %s", what,
 		       part->plog->fault);
 	else if (err != -ECANCELED)
 		LOG_AT(LOG_WARN, part->plog->dir, err, "cannot be %s now", what);
-	if ((s->clean.cleaner && cleaner_stop(s->clean.cleaner)) ||
-	    (s->clean.packing && packing_forget(s->clean.packing)) ||
-	    (s->clean.mending && mending_stop(s->clean.mending)))
+	if ((c->cleaner && cleaner_stop(c->cleaner)) ||
+	    (c->packing && packing_forget(c->packing)) || (c->mending && mending_stop(c->mending)))
 		LOG_AT(LOG_WARN, part->plog->dir, 0, "cannot remove temporary segment files");
-	if (s->clean.job != CLEAN_MEND)
-		part->clean_after_ms = s->mono_ms + CLEAN_RETRY_MS;
-	clean_end(s);
+	if (c->job != CLEAN_MEND)
+		part->clean_after_ms = c->store->mono_ms + CLEAN_RETRY_MS;
+	clean_end(c);
 }
 
 static uint32_t slots_max(const struct store *s)
@@ -248,132 +237,130 @@ static uint32_t slots_max(const struct store *s)
 	return cnt ? (uint32_t)MIN(cnt, (uint64_t)UINT32_MAX) : CLEAN_SLOTS_MAX;
 }
 
-void clean_raised(struct store *s, struct part *part)
+void clean_raised(struct cleaning *c, struct part *part)
 {
 	struct plog *p = part->plog;
 	int err = 0;
 
-	PRE(s->clean.part == part && part->e.point.segment_base >= part->clean_base);
+	PRE(c->part == part && part->e.point.segment_base >= part->clean_base);
 	/* A write of the journal may have told an earlier point of the same offset since. */
 	if (p->synced.next_offset <= part->e.point.next_offset)
 		p->synced = part->e.point;
-	kept_part(s, part);
-	switch (s->clean.job) {
+	kept_part(c->store, part);
+	switch (c->job) {
 	case CLEAN_RECORDS:
 	case CLEAN_TRIM:
 	case CLEAN_ERASE:
-		err = cleaner_new(p, part->clean_base, store_steady_ms(s), slots_max(s),
-				  &s->clean.cleaner);
+		err = cleaner_new(p, part->clean_base, store_steady_ms(c->store),
+				  slots_max(c->store), &c->cleaner);
 		if (err)
 			break;
-		cleaner_set_stamp(s->clean.cleaner, s->now_ms);
-		cleaner_hold_tombstones(s->clean.cleaner, hold_of(part));
-		if (s->clean.job == CLEAN_TRIM)
-			cleaner_set_trim(s->clean.cleaner);
-		if (s->clean.job == CLEAN_ERASE)
-			cleaner_set_erasure(s->clean.cleaner, &s->erasure.keys);
+		cleaner_set_stamp(c->cleaner, c->store->now_ms);
+		cleaner_hold_tombstones(c->cleaner, hold_of(part));
+		if (c->job == CLEAN_TRIM)
+			cleaner_set_trim(c->cleaner);
+		if (c->job == CLEAN_ERASE)
+			cleaner_set_erasure(c->cleaner, &c->store->erasure.keys);
 		break;
 	case CLEAN_PACK:
-		err = packing_new(p, part->clean_base, &s->clean.packing);
+		err = packing_new(p, part->clean_base, &c->packing);
 		break;
 	case CLEAN_MEND:
-		err = mending_new(p, &s->clean.mending);
+		err = mending_new(p, &c->mending);
 		break;
 	}
 	if (err)
-		clean_give_up(s, err);
-	s->clean.tries = 0;
+		clean_give_up(c, err);
+	c->tries = 0;
 }
 
-static void clean_submit(struct store *s)
+static void clean_submit(struct cleaning *c)
 {
-	int err = store_submit(s, &s->clean.req, s);
+	int err = store_submit(c->store, &c->req, c);
 
-	s->clean.is_ready = err == -EAGAIN;
-	s->clean.is_busy = !err;
+	c->is_ready = err == -EAGAIN;
+	c->is_busy = !err;
 	if (err && err != -EAGAIN)
-		store_fail(s, err, "sync", s->clean.part->plog->dir);
+		store_fail(c->store, err, "sync", c->part->plog->dir);
 }
 
-static void clean_sync(struct store *s)
+static void clean_sync(struct cleaning *c)
 {
-	s->clean.req =
-		(struct disk_req){ .op = DISK_OP_SYNC_SEGMENT, .dir = s->clean.part->plog->dir };
-	cleaner_fds(s->clean.cleaner, &s->clean.req.fd, &s->clean.req.fd2);
-	clean_submit(s);
+	c->req = (struct disk_req){ .op = DISK_OP_SYNC_SEGMENT, .dir = c->part->plog->dir };
+	cleaner_fds(c->cleaner, &c->req.fd, &c->req.fd2);
+	clean_submit(c);
 }
 
 /* Bytes that are not in the page cache: they are read in beside. */
-static void clean_warm(struct store *s)
+static void clean_warm(struct cleaning *c)
 {
 	/* The descriptor may be closed before a retry, so the step is repeated instead. */
-	const int err = store_read_cold(s, &s->clean.req, 0);
+	const int err = store_read_cold(c->store, &c->req, 0);
 
-	s->clean.tries++;
-	s->clean.is_busy = !err;
+	c->tries++;
+	c->is_busy = !err;
 	if (err && err != -EAGAIN)
-		store_fail(s, err, "sync", s->clean.part->plog->dir);
+		store_fail(c->store, err, "sync", c->part->plog->dir);
 }
 
-static void clean_tell(struct store *s)
+static void clean_tell(struct cleaning *c)
 {
 	struct cleaner_stats st;
 
-	cleaner_stats(s->clean.cleaner, &st);
-	if (s->clean.job == CLEAN_ERASE)
-		erasure_on_rewritten(s);
+	cleaner_stats(c->cleaner, &st);
+	if (c->job == CLEAN_ERASE)
+		erasure_on_rewritten(&c->store->erasure);
 	/* There were no tombstones that could go. */
 	if (!st.segments) {
-		clean_end(s);
+		clean_end(c);
 		return;
 	}
-	LOG_AT(LOG_INFO, s->clean.part->plog->dir, 0,
+	LOG_AT(LOG_INFO, c->part->plog->dir, 0,
 	       "%s: %u segments, %llu records removed, %llu bytes reduced to %llu",
-	       s->clean.job == CLEAN_ERASE ? "erased" : "compacted", st.segments,
+	       c->job == CLEAN_ERASE ? "erased" : "compacted", st.segments,
 	       (unsigned long long)st.records_gone, (unsigned long long)st.bytes_before,
 	       (unsigned long long)st.bytes_after);
-	clean_end(s);
+	clean_end(c);
 }
 
 /* A rename was begun that is not known to be stable. */
-static void clean_later(struct store *s, int err)
+static void clean_later(struct cleaning *c, int err)
 {
 	if (err == -EIO)
-		store_fail(s, err, "rename", s->clean.part->plog->dir);
+		store_fail(c->store, err, "rename", c->part->plog->dir);
 	else
-		LOG_AT(LOG_WARN, s->clean.part->plog->dir, err,
-		       "compaction is waiting for disk space");
-	s->clean.due_ms = clock_add(s->mono_ms, check_ms(s));
+		LOG_AT(LOG_WARN, c->part->plog->dir, err, "compaction is waiting for disk space");
+	c->due_ms = clock_add(c->store->mono_ms, check_ms(c->store));
 }
 
 /* Returns whether the next step can follow at once. */
-static bool clean_step(struct store *s)
+static bool clean_step(struct cleaning *c)
 {
 	enum cleaner_need need;
-	bool nowait = s->disk->nowait;
+	bool nowait = c->store->disk->nowait;
 	struct cleaner_stats before, st;
 	int err;
 
-	s->disk->nowait = s->clean.tries < DISK_MISSES_MAX;
-	cleaner_stats(s->clean.cleaner, &before);
-	err = cleaner_step(s->clean.cleaner, &need);
-	cleaner_stats(s->clean.cleaner, &st);
-	s->disk->nowait = nowait;
+	c->store->disk->nowait = c->tries < DISK_MISSES_MAX;
+	cleaner_stats(c->cleaner, &before);
+	err = cleaner_step(c->cleaner, &need);
+	cleaner_stats(c->cleaner, &st);
+	c->store->disk->nowait = nowait;
 	if (st.set_aside != before.set_aside)
-		LOG_AT(LOG_ERROR, s->clean.part->plog->dir, -EIO,
+		LOG_AT(LOG_ERROR, c->part->plog->dir, -EIO,
 		       "compaction skipped %u corrupt segments: %s",
-		       st.set_aside - before.set_aside, s->clean.part->plog->fault);
+		       st.set_aside - before.set_aside, c->part->plog->fault);
 	if (err == -EAGAIN) {
-		clean_warm(s);
+		clean_warm(c);
 		return false;
 	}
-	s->clean.tries = 0;
-	if (err && cleaner_is_committed(s->clean.cleaner)) {
-		clean_later(s, err);
+	c->tries = 0;
+	if (err && cleaner_is_committed(c->cleaner)) {
+		clean_later(c, err);
 		return false;
 	}
 	if (err) {
-		clean_give_up(s, err);
+		clean_give_up(c, err);
 		return false;
 	}
 	switch (need) {
@@ -381,10 +368,10 @@ static bool clean_step(struct store *s)
 		break;
 	case CLEANER_SYNC_FILES:
 	case CLEANER_SYNC_DIR:
-		clean_sync(s);
+		clean_sync(c);
 		break;
 	case CLEANER_END:
-		clean_tell(s);
+		clean_tell(c);
 		break;
 	}
 	return need == CLEANER_STEP;
@@ -392,79 +379,79 @@ static bool clean_step(struct store *s)
 
 /* A step ends with its segment. With one step per tick, a log of small segments would be compacted
  * more slowly the longer the broker's rounds take. */
-static void clean_slice(struct store *s)
+static void clean_slice(struct cleaning *c)
 {
 	uint32_t bytes = 0;
 
-	s->clean.has_worked = true;
-	while (bytes < CLEAN_SLICE_BYTES && clean_step(s))
-		bytes += MAX(cleaner_step_bytes(s->clean.cleaner), STEP_BYTES_MIN);
+	c->has_worked = true;
+	while (bytes < CLEAN_SLICE_BYTES && clean_step(c))
+		bytes += MAX(cleaner_step_bytes(c->cleaner), STEP_BYTES_MIN);
 }
 
 /* The other jobs. */
-static void beside_step(struct store *s)
+static void beside_step(struct cleaning *c)
 {
-	bool nowait = s->disk->nowait, has_req, is_end;
-	struct mending *m = s->clean.mending;
+	bool nowait = c->store->disk->nowait, has_req, is_end;
+	struct mending *m = c->mending;
 	struct disk_req req;
 	int err;
 
-	s->disk->nowait = s->clean.tries < DISK_MISSES_MAX;
-	err = m ? mending_step(s, m, &req, &has_req, &is_end)
-		: packing_step(s, s->clean.packing, &req, &has_req, &is_end);
-	s->disk->nowait = nowait;
+	c->store->disk->nowait = c->tries < DISK_MISSES_MAX;
+	err = m ? mending_step(c->store, m, &req, &has_req, &is_end)
+		: packing_step(c->store, c->packing, &req, &has_req, &is_end);
+	c->store->disk->nowait = nowait;
 	if (err == -EAGAIN) {
-		clean_warm(s);
+		clean_warm(c);
 		return;
 	}
-	s->clean.tries = 0;
+	c->tries = 0;
 	if (err && m && mending_is_committed(m)) {
-		clean_later(s, err);
+		clean_later(c, err);
 	} else if (err) {
-		clean_give_up(s, err);
+		clean_give_up(c, err);
 	} else if (is_end) {
-		clean_end(s);
+		clean_end(c);
 	} else if (has_req) {
-		s->clean.req = req;
-		clean_submit(s);
+		c->req = req;
+		clean_submit(c);
 	}
 }
 
-void clean_tick(struct store *s)
+void clean_tick(struct cleaning *c)
 {
 	enum clean_job job = CLEAN_RECORDS;
 	struct part *part;
 	int64_t end;
 
-	s->clean.has_worked = false;
-	if (s->clean.is_ready) {
-		clean_submit(s);
+	c->has_worked = false;
+	if (c->is_ready) {
+		clean_submit(c);
 		return;
 	}
-	if (s->mono_ms < s->clean.due_ms)
+	if (c->store->mono_ms < c->due_ms)
 		return;
-	if (s->clean.part) {
-		if (s->clean.cleaner && !s->clean.is_busy)
-			clean_slice(s);
-		if ((s->clean.packing || s->clean.mending) && !s->clean.is_busy)
-			beside_step(s);
-		return;
-	}
-	if (s->space_full && retention_trim(s))
-		return;
-	if (s->erasure.wants_turn) {
-		s->erasure.wants_turn = false;
-		s->clean.due_ms = s->mono_ms + ERASURE_TURN_MS;
+	if (c->part) {
+		if (c->cleaner && !c->is_busy)
+			clean_slice(c);
+		if ((c->packing || c->mending) && !c->is_busy)
+			beside_step(c);
 		return;
 	}
-	part = find_due(s, &end);
+	if (c->store->reserve.is_full && retention_trim(c->store))
+		return;
+	if (c->store->erasure.wants_turn) {
+		c->store->erasure.wants_turn = false;
+		c->due_ms = c->store->mono_ms + ERASURE_TURN_MS;
+		return;
+	}
+	part = find_due(c->store, &end);
 	/* All logs have been looked at, and none is to be cleaned. */
-	if (!part && s->clean.due_ms > s->mono_ms) {
+	if (!part && c->due_ms > c->store->mono_ms) {
 		job = CLEAN_PACK;
-		part = packing_find(s, &end);
+		part = packing_find(c->store, &end);
 	}
 	if (part)
-		clean_begin(s, part, end, job);
+		clean_begin(c, part, end, job);
 }
 
 void store_set_cleaning(struct store *s, int64_t interval_ms, uint64_t map_bytes)
@@ -482,55 +469,55 @@ void store_rest_cleaning(struct store *s, int64_t mono_ms)
 		s->clean.due_ms = MAX(s->clean.due_ms, mono_ms);
 }
 
-int64_t clean_deadline(const struct store *s)
+int64_t clean_deadline(const struct cleaning *c)
 {
-	bool has_begun = s->clean.cleaner || s->clean.packing || s->clean.mending;
+	bool has_begun = c->cleaner || c->packing || c->mending;
 
-	if (s->clean.part && (!has_begun || s->clean.is_busy))
+	if (c->part && (!has_begun || c->is_busy))
 		return INT64_MAX;
-	return MAX(s->clean.due_ms, s->mono_ms);
+	return MAX(c->due_ms, c->store->mono_ms);
 }
 
-void clean_on_disk(struct store *s)
+void clean_on_disk(struct cleaning *c)
 {
-	s->clean.is_busy = false;
-	if (s->clean.part->deleted)
-		clean_end(s);
-	else if (s->clean.req.res < 0 && s->clean.req.op != DISK_OP_READ)
-		store_fail(s, (int)s->clean.req.res, "sync", s->clean.part->plog->dir);
+	PRE(c->is_busy && c->part);
+	c->is_busy = false;
+	if (c->part->deleted)
+		clean_end(c);
+	else if (c->req.res < 0 && c->req.op != DISK_OP_READ)
+		store_fail(c->store, (int)c->req.res, "sync", c->part->plog->dir);
 }
 
-void clean_deleted(struct store *s, struct part *part)
+void clean_deleted(struct cleaning *c, struct part *part)
 {
-	if (s->clean.part != part || s->clean.is_busy)
+	if (c->part != part || c->is_busy)
 		return;
-	s->clean.is_ready = false;
-	clean_end(s);
+	c->is_ready = false;
+	clean_end(c);
 }
 
-int clean_stop(struct store *s)
+int clean_stop(struct cleaning *c)
 {
 	int err = 0;
 
-	if (!s->clean.part)
+	if (!c->part)
 		return 0;
-	if (s->clean.cleaner && !s->clean.part->deleted) {
-		err = cleaner_stop(s->clean.cleaner);
-		if (err && !cleaner_is_committed(s->clean.cleaner)) {
-			LOG_AT(LOG_WARN, s->clean.part->plog->dir, err,
+	if (c->cleaner && !c->part->deleted) {
+		err = cleaner_stop(c->cleaner);
+		if (err && !cleaner_is_committed(c->cleaner)) {
+			LOG_AT(LOG_WARN, c->part->plog->dir, err,
 			       "cannot remove temporary segment files");
 			err = 0;
 		}
 	}
-	if (s->clean.mending && !s->clean.part->deleted) {
-		err = mending_stop(s->clean.mending);
-		if (!mending_is_committed(s->clean.mending))
+	if (c->mending && !c->part->deleted) {
+		err = mending_stop(c->mending);
+		if (!mending_is_committed(c->mending))
 			err = 0;
 	}
 	/* What stays behind is removed by the next start. */
-	if (s->clean.packing && !s->clean.part->deleted && packing_forget(s->clean.packing))
-		LOG_AT(LOG_WARN, s->clean.part->plog->dir, 0,
-		       "cannot remove temporary segment files");
-	clean_end(s);
+	if (c->packing && !c->part->deleted && packing_forget(c->packing))
+		LOG_AT(LOG_WARN, c->part->plog->dir, 0, "cannot remove temporary segment files");
+	clean_end(c);
 	return err;
 }

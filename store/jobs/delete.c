@@ -1,7 +1,3 @@
-/*
- * Deletes partitions. A partition goes out of use at once. The loop renames its directory to
- * "….gone", a few per tick. A helper thread syncs the renames and then removes the files.
- */
 #include "lib/base/log.h"
 #include "store/store_impl.h"
 #include "store/texts.h"
@@ -41,7 +37,7 @@ static bool part_is_free(const struct part *part)
 /* Returns whether the part was freed. */
 static bool free_if_unused(struct store *s, struct part *part)
 {
-	if (!part_is_free(part) || sequences_job_has(s, part))
+	if (!part_is_free(part) || sequences_job_has(&s->sequences, part))
 		return false;
 	list_remove(&part->all);
 	store_part_free(s, part);
@@ -71,16 +67,16 @@ static void part_delete(struct store *s, struct part *part)
 	list_remove(&part->unsynced_link);
 	list_remove(&part->raise_link);
 	part->raise = R_NONE;
-	sequences_job_cancel(s, part);
-	clean_deleted(s, part);
+	sequences_job_cancel(&s->sequences, part);
+	clean_deleted(&s->clean, part);
 	backlog_drop(&s->backlog, part);
 	if (part->plog) {
 		list_remove(&part->plog->debt_link);
 		plog_keys_detach(part->plog);
 	}
 	store_debts_give_back(&s->recovery, part);
-	list_put(&s->gone, &part->all);
-	asks_step(s);
+	list_put(&s->deletion.gone, &part->all);
+	asks_step(&s->retention);
 }
 
 /* The partition whose records a directory holds. The ID is zero if it has only foreign files. */
@@ -89,7 +85,7 @@ struct owner {
 	uint32_t partition;
 };
 
-/* An entry of store.unswept: a directory that still has its name and belongs to no partition. */
+/* An entry of deletion.unswept: a directory that still has its name and belongs to no partition. */
 struct unswept {
 	struct owner owner;
 	char dir[TOPIC_DIR_MAX];
@@ -143,12 +139,12 @@ static int get_owner(struct store *s, const char *dir, uint32_t partition, struc
 }
 
 /* If dir is NULL, any directory of this owner matches. */
-static const struct unswept *find_unswept(const struct store *s, const char *dir,
+static const struct unswept *find_unswept(const struct deletion *d, const char *dir,
 					  const struct owner *o)
 {
-	const struct unswept *all = (const void *)s->unswept.data;
+	const struct unswept *all = (const void *)d->unswept.data;
 
-	for (size_t i = 0; i < s->unswept.len / sizeof(*all); i++)
+	for (size_t i = 0; i < d->unswept.len / sizeof(*all); i++)
 		if (is_owner(&all[i].owner, o->topic_id, o->partition) &&
 		    (!dir || !strcmp(all[i].dir, dir)))
 			return &all[i];
@@ -157,13 +153,13 @@ static const struct unswept *find_unswept(const struct store *s, const char *dir
 
 static bool is_spared(const struct store *s, const char *dir, const struct owner *o)
 {
-	const struct unswept *u = find_unswept(s, dir, o);
+	const struct unswept *u = find_unswept(&s->deletion, dir, o);
 
 	/* An entry may be missing if there was no memory for it. */
-	return u ? u->is_spared : buf_err(&s->unswept);
+	return u ? u->is_spared : buf_err(&s->deletion.unswept);
 }
 
-static int dir_rename(struct store *s, const char *dir, const struct owner *o, bool keeps)
+static int dir_rename(struct deletion *d, const char *dir, const struct owner *o, bool keeps)
 {
 	char to[TOPIC_DIR_MAX + 48], hex[33];
 	struct disk_stat st;
@@ -174,30 +170,30 @@ static int dir_rename(struct store *s, const char *dir, const struct owner *o, b
 	hex[8] = '\0';
 	len = snprintf(to, sizeof(to), "%.*s.%s-%u", TEXTS_DIR_STEM_MAX, dir, hex, o->partition);
 	snprintf(to + len, sizeof(to) - (size_t)len, ".%s", keeps ? "stray" : "gone");
-	for (unsigned n = 2; keeps && !disk_stat(s->disk, to, &st); n++)
+	for (unsigned n = 2; keeps && !disk_stat(d->store->disk, to, &st); n++)
 		snprintf(to + len, sizeof(to) - (size_t)len, ".%u.stray", n);
 	/* The helper thread would remove the files before this rename is durable. */
-	if (s->deletion.is_running && !disk_stat(s->disk, to, &st))
+	if (d->is_running && !disk_stat(d->store->disk, to, &st))
 		return -ENOTEMPTY;
-	err = disk_rename(s->disk, dir, to);
+	err = disk_rename(d->store->disk, dir, to);
 	if (!err)
-		s->deletion.has_renamed = true;
+		d->has_renamed = true;
 	if (!err && keeps)
 		LOG_AT(LOG_WARN, dir, 0,
 		       "this directory belongs to no partition; it was renamed to %s", to);
 	return err == -ENOENT ? 0 : err;
 }
 
-static void put_unswept(struct store *s, const char *dir, const struct owner *o, bool spares,
+static void put_unswept(struct deletion *d, const char *dir, const struct owner *o, bool spares,
 			int err)
 {
 	struct unswept u = { .owner = *o, .is_spared = spares, .must_retry = disk_is_full(err) };
 
 	if (u.must_retry)
-		s->deletion.retry_ms = s->mono_ms + STORE_SPACE_AGE_MS;
+		d->retry_ms = d->store->mono_ms + STORE_SPACE_AGE_MS;
 	snprintf(u.dir, sizeof(u.dir), "%s", dir);
-	buf_put(&s->unswept, &u, sizeof(u));
-	if (buf_err(&s->unswept))
+	buf_put(&d->unswept, &u, sizeof(u));
+	if (buf_err(&d->unswept))
 		LOG_AT(LOG_WARN, "delete", -ENOMEM,
 		       "the remaining files will be removed at the next startup");
 }
@@ -211,15 +207,15 @@ static bool is_in_use(const struct store *s, const char *dir, const struct owner
 }
 
 /* Whether the directory is waiting for its rename. */
-static bool is_of_deleted_topic(const struct store *s, const char *dir, const struct owner *o)
+static bool is_of_deleted_topic(const struct deletion *d, const char *dir, const struct owner *o)
 {
-	const struct deleted_topic *all = (const void *)s->deletion.topics.data;
+	const struct deleted_topic *all = (const void *)d->topics.data;
 	char name[TOPIC_NAME_MAX + 1];
 	uint32_t partition;
 
 	if (!texts_get_dir(dir, name, &partition))
 		return false;
-	for (size_t i = 0; i < s->deletion.topics.len / sizeof(*all); i++)
+	for (size_t i = 0; i < d->topics.len / sizeof(*all); i++)
 		if (is_owner(o, all[i].id, partition) && !strcmp(all[i].name, name))
 			return partition < all[i].cnt;
 	return false;
@@ -238,14 +234,15 @@ int store_claim_dir(struct store *s, const char *dir, const uint8_t topic_id[16]
 
 	if (err || is_owner(&o, topic_id, partition))
 		return err;
-	u = find_unswept(s, dir, &o);
-	is_deleted = u ? !u->is_spared : is_of_deleted_topic(s, dir, &o) && !is_spared(s, dir, &o);
+	u = find_unswept(&s->deletion, dir, &o);
+	is_deleted = u ? !u->is_spared
+		       : is_of_deleted_topic(&s->deletion, dir, &o) && !is_spared(s, dir, &o);
 	/* A directory that the sweep has not seen is moved only for a partition without records.
 	 * Otherwise it may be the partition's own, damaged directory. */
 	if (!may_move ||
-	    (!u && !is_deleted && (!s->is_swept || has_records || is_in_use(s, dir, &o))))
+	    (!u && !is_deleted && (!s->deletion.is_swept || has_records || is_in_use(s, dir, &o))))
 		return is_owner(&o, no_id, partition) ? -ENOENT : -ESTALE;
-	err = dir_rename(s, dir, &o, !is_deleted);
+	err = dir_rename(&s->deletion, dir, &o, !is_deleted);
 	*ret_moved = !err;
 	return err;
 }
@@ -257,7 +254,7 @@ bool store_spare(struct store *s, const char *topic, const uint8_t topic_id[16],
 	uint8_t id[16];
 
 	snprintf(dir, sizeof(dir), "%s-%u", topic, partition);
-	put_unswept(s, dir, &o, true, 0);
+	put_unswept(&s->deletion, dir, &o, true, 0);
 	return !store_get_partition_id(s, dir, id) && !memcmp(id, topic_id, 16);
 }
 
@@ -269,13 +266,13 @@ int store_delete_dir(struct store *s, const char *dir, const uint8_t topic_id[16
 
 	/* One that is open was looked at then; a full disk may have kept it from being told. */
 	if (err == -ENOENT && part && part->plog)
-		err = dir_rename(s, dir, &own, is_spared(s, dir, &own));
+		err = dir_rename(&s->deletion, dir, &own, is_spared(s, dir, &own));
 	else if (err == -ENOENT)
 		err = 0;
 	else if (!err && is_owner(&found, topic_id, partition))
-		err = dir_rename(s, dir, &own, is_spared(s, dir, &own));
+		err = dir_rename(&s->deletion, dir, &own, is_spared(s, dir, &own));
 	if (err)
-		put_unswept(s, dir, &own, false, err);
+		put_unswept(&s->deletion, dir, &own, false, err);
 	if (part) {
 		part_delete(s, part);
 		free_if_unused(s, part);
@@ -347,16 +344,16 @@ static bool is_kept(const struct sweep *sw, const uint8_t id[16], uint32_t parti
 	       sw->by->is_known(sw->by->ctx, id, partition);
 }
 
-static int sweep_deleted(struct store *s, const char *name, const struct owner *o)
+static int sweep_deleted(struct deletion *d, const char *name, const struct owner *o)
 {
-	int err = dir_rename(s, name, o, is_spared(s, name, o));
+	int err = dir_rename(d, name, o, is_spared(d->store, name, o));
 
 	/* A full disk keeps nobody from starting. */
 	if (!disk_is_full(err))
 		return err;
 	LOG_AT(LOG_WARN, name, err,
 	       "belongs to a deleted topic; it will be removed when there is space");
-	put_unswept(s, name, o, false, err);
+	put_unswept(d, name, o, false, err);
 	return 0;
 }
 
@@ -405,7 +402,7 @@ static int sweep_name(void *ctx, const char *name)
 		by->on_unknown(by->ctx, name);
 	if (err)
 		return err == -ENOENT || err == -ENOTDIR ? 0 : err;
-	u = find_unswept(sw->s, name, &o);
+	u = find_unswept(&sw->s->deletion, name, &o);
 	if (by->is_known(by->ctx, o.topic_id, o.partition)) {
 		if (is_named && is_owner(&o, named_id, partition))
 			return 0;
@@ -413,10 +410,10 @@ static int sweep_name(void *ctx, const char *name)
 		   ((u && !u->is_spared) ||
 		    by->is_deleted(by->ctx, topic, o.topic_id, partition))) {
 		/* A replica that moved away while it was open may still be syncing. */
-		return is_in_use(sw->s, name, &o) ? 0 : sweep_deleted(sw->s, name, &o);
+		return is_in_use(sw->s, name, &o) ? 0 : sweep_deleted(&sw->s->deletion, name, &o);
 	}
 	if (!u)
-		put_unswept(sw->s, name, &o, true, 0);
+		put_unswept(&sw->s->deletion, name, &o, true, 0);
 	by->on_unknown(by->ctx, name);
 	return 0;
 }
@@ -444,7 +441,7 @@ int store_sweep(struct store *s, const struct store_sweeper *sweeper)
 	PART_FOREACH(part, &s->parts, all)
 		if (is_obsolete(&sw, part))
 			part_delete(s, part);
-	s->is_swept = true;
+	s->deletion.is_swept = true;
 	return err;
 }
 
@@ -526,49 +523,51 @@ static void remove_slice(struct disk *disk, void *deletion)
 
 /* ---- Ticks ---- */
 
-static void rename_slice(struct store *s)
+static void rename_slice(struct deletion *d)
 {
-	struct buf *topics = &s->deletion.topics;
+	struct buf *topics = &d->topics;
 	struct deleted_topic *t = (void *)(topics->data + topics->len - sizeof(*t));
 
 	/* A part that still exists is being recovered, and is deleted after that. */
 	for (uint32_t end = MIN(t->next + RENAME_SLICE, t->cnt); t->next < end; t->next++)
-		if (!store_part_find(s, t->id, t->next))
-			delete_or_warn(s, t, t->next);
+		if (!store_part_find(d->store, t->id, t->next))
+			delete_or_warn(d->store, t, t->next);
 	if (t->next == t->cnt)
 		topics->len -= sizeof(*t);
 }
 
 /* A directory may have a new owner by now, and a replica that had moved away may be back. */
-static void retry_renames(struct store *s)
+static void retry_renames(struct deletion *d)
 {
-	struct unswept *all = (void *)s->unswept.data;
+	struct unswept *all = (void *)d->unswept.data;
 	unsigned cnt = 0;
 
-	s->deletion.retry_ms = 0;
-	STORE_MAY_BLOCK(s);
-	for (size_t i = 0; i < s->unswept.len / sizeof(*all) && !s->deletion.retry_ms; i++) {
+	d->retry_ms = 0;
+	STORE_MAY_BLOCK(d->store);
+	for (size_t i = 0; i < d->unswept.len / sizeof(*all) && !d->retry_ms; i++) {
 		struct unswept *u = &all[i];
 		struct owner o = u->owner;
 
 		if (!u->must_retry)
 			continue;
-		u->must_retry = !store_part_find(s, o.topic_id, o.partition) &&
-				!files_get_owner(s->disk, u->dir, o.topic_id, &o.partition) &&
-				is_owner(&u->owner, o.topic_id, o.partition) &&
-				disk_is_full(dir_rename(s, u->dir, &o, is_spared(s, u->dir, &o)));
+		u->must_retry =
+			!store_part_find(d->store, o.topic_id, o.partition) &&
+			!files_get_owner(d->store->disk, u->dir, o.topic_id, &o.partition) &&
+			is_owner(&u->owner, o.topic_id, o.partition) &&
+			disk_is_full(dir_rename(d, u->dir, &o, is_spared(d->store, u->dir, &o)));
 		if (u->must_retry || ++cnt == RENAME_SLICE)
-			s->deletion.retry_ms = s->mono_ms + STORE_SPACE_AGE_MS;
+			d->retry_ms = d->store->mono_ms + STORE_SPACE_AGE_MS;
 	}
 }
 
 /* Returns whether more parts may be unused. */
-static bool free_slice(struct store *s)
+static bool free_slice(struct deletion *d)
 {
 	unsigned cnt = 0;
 
-	LIST_FOREACH_SAFE(node, tmp, &s->gone)
-		if (free_if_unused(s, LIST_ENTRY(node, struct part, all)) && ++cnt == FREE_SLICE)
+	LIST_FOREACH_SAFE(node, tmp, &d->gone)
+		if (free_if_unused(d->store, LIST_ENTRY(node, struct part, all)) &&
+		    ++cnt == FREE_SLICE)
 			return true;
 	return false;
 }
@@ -578,40 +577,37 @@ static bool can_remove(const struct deletion *d)
 	return !d->is_running && (d->has_renamed || d->pos < d->names.len);
 }
 
-void deletion_tick(struct store *s)
+void deletion_tick(struct deletion *d)
 {
-	struct deletion *d = &s->deletion;
-
-	d->can_free = free_slice(s);
+	d->can_free = free_slice(d);
 	if (d->topics.len)
-		rename_slice(s);
-	if (d->retry_ms && d->retry_ms <= s->mono_ms)
-		retry_renames(s);
+		rename_slice(d);
+	if (d->retry_ms && d->retry_ms <= d->store->mono_ms)
+		retry_renames(d);
 	/* One listing serves all directories of a topic. */
 	if (d->topics.len || !can_remove(d))
 		return;
 	d->must_list = d->has_renamed;
 	d->req = (struct disk_req){ .op = DISK_OP_CALL, .fd = -1, .call = remove_slice, .buf = d };
-	d->is_running = !store_submit(s, &d->req, s);
+	d->is_running = !store_submit(d->store, &d->req, d);
 	d->has_renamed &= !d->is_running;
 }
 
-int64_t deletion_deadline(const struct store *s)
+int64_t deletion_deadline(const struct deletion *d)
 {
-	const struct deletion *d = &s->deletion;
-
 	if (d->topics.len || d->can_free)
-		return s->mono_ms;
+		return d->store->mono_ms;
 	if (can_remove(d))
-		return s->mono_ms + 1;
+		return d->store->mono_ms + 1;
 	if (d->retry_ms)
 		return d->retry_ms;
-	return list_is_empty(&s->gone) ? INT64_MAX : s->mono_ms + STORE_SPACE_AGE_MS;
+	return list_is_empty(&d->gone) ? INT64_MAX : d->store->mono_ms + STORE_SPACE_AGE_MS;
 }
 
-void deletion_on_disk(struct store *s)
+void deletion_on_disk(struct deletion *d)
 {
-	s->deletion.is_running = false;
-	if (s->deletion.sync_err)
-		store_fail(s, s->deletion.sync_err, "fsync", "data directory");
+	PRE(d->is_running);
+	d->is_running = false;
+	if (d->sync_err)
+		store_fail(d->store, d->sync_err, "fsync", "data directory");
 }

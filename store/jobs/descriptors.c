@@ -1,8 +1,3 @@
-/*
- * Closes the files of idle logs, and frees descriptors when the process has none left. Both visit
- * the partitions in slices. A segment's files stay open until they are synced, so that a write
- * error is not lost.
- */
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 
@@ -32,15 +27,15 @@ static unsigned closing_cost(const struct plog *p)
 	return cost;
 }
 
-void idle_tick(struct store *s)
+void idle_tick(struct descriptors *ds)
 {
-	struct list **next = &s->descriptors.idle_next;
+	struct list **next = &ds->idle_next;
 
-	if (s->mono_ms < s->idle_due_ms)
+	if (ds->store->mono_ms < ds->idle_due_ms)
 		return;
 	if (!*next)
-		*next = s->parts.next;
-	for (unsigned cost = 0; cost < IDLE_SLICE && *next != &s->parts; cost++) {
+		*next = ds->store->parts.next;
+	for (unsigned cost = 0; cost < IDLE_SLICE && *next != &ds->store->parts; cost++) {
 		struct part *part = LIST_ENTRY(*next, struct part, all);
 
 		*next = (*next)->next;
@@ -49,9 +44,9 @@ void idle_tick(struct store *s)
 		cost += closing_cost(part->plog);
 		plog_close_idle(part->plog);
 	}
-	if (*next == &s->parts)
+	if (*next == &ds->store->parts)
 		*next = NULL;
-	s->idle_due_ms = s->mono_ms + (*next ? 1 : STORE_IDLE_MS);
+	ds->idle_due_ms = ds->store->mono_ms + (*next ? 1 : STORE_IDLE_MS);
 }
 
 /* Continues after the last search. Returns the number of closed descriptors. */
@@ -133,4 +128,24 @@ bool store_relieve(void *ctx)
 			break;
 	}
 	return cnt > 0;
+}
+
+void sync_early(struct descriptors *ds)
+{
+	struct list *written = &ds->written;
+
+	while (ds->early_cnt && ds->store->sync.cnt < STORE_SYNCS_BACKGROUND &&
+	       !ds->store->failed) {
+		struct part *part;
+
+		if (list_is_empty(written)) {
+			ds->early_cnt = 0;
+			return;
+		}
+		part = LIST_ENTRY(written->next, struct part, written_link);
+		ds->early_cnt--;
+		list_remove(&part->written_link);
+		part->closes_after_sync = true;
+		sync_begin(&ds->store->sync, part);
+	}
 }

@@ -1,8 +1,3 @@
-/*
- * The journal is erased by moving its start past the blocks, and then overwriting them with zeros.
- * Recovery reads no block before the start. A process remembers how far it has come, so only its
- * first erasure overwrites the whole ring.
- */
 #include "store/jobs/erase.h"
 
 #include "lib/base/log.h"
@@ -86,7 +81,7 @@ static bool may_erase_last(struct plog *p, const struct erased_keys *keys)
 }
 
 /* Takes the array of the keys if it starts a job. */
-static enum erase_result start_erasing(struct store *s, struct plog *p, struct erased_keys *keys)
+static enum erase_result start_erasing(struct erasing *e, struct plog *p, struct erased_keys *keys)
 {
 	struct part *part = store_part_of(p);
 	int64_t end = MIN(keys->end, p->next_offset);
@@ -94,20 +89,20 @@ static enum erase_result start_erasing(struct store *s, struct plog *p, struct e
 
 	if (!p->seg_cnt || p->segs[0]->base_offset >= end)
 		return ERASE_DONE;
-	if (may_erase_last(p, keys) || !close_before(s, part, end))
+	if (may_erase_last(p, keys) || !close_before(e->store, part, end))
 		return ERASE_BLOCKED;
 	while (idx + 1 < p->seg_cnt && p->segs[idx]->base_offset < end)
 		idx++;
 	end = p->segs[idx]->base_offset;
-	if (s->failed || p->is_unconfirmed || end > MIN(p->watermark, p->pinned_offset) ||
-	    !is_intact(p, end) || s->mono_ms < part->clean_after_ms)
+	if (e->store->failed || p->is_unconfirmed || end > MIN(p->watermark, p->pinned_offset) ||
+	    !is_intact(p, end) || e->store->mono_ms < part->clean_after_ms)
 		return ERASE_BLOCKED;
-	s->erasure.wants_turn = s->clean.part || part->raise != R_NONE;
-	if (s->erasure.wants_turn)
+	e->wants_turn = e->store->clean.part || part->raise != R_NONE;
+	if (e->wants_turn)
 		return ERASE_RUNNING;
-	s->erasure.keys = *keys;
+	e->keys = *keys;
 	keys->v = NULL;
-	clean_begin(s, part, end, CLEAN_ERASE);
+	clean_begin(&e->store->clean, part, end, CLEAN_ERASE);
 	return ERASE_RUNNING;
 }
 
@@ -130,19 +125,19 @@ enum erase_result store_erase_keys(struct store *s, struct plog *p, const struct
 		if (k->index > p->erased_index && k->index <= index)
 			erased_keys_add(&left, k);
 	left.index = index;
-	result = start_erasing(s, p, &left);
+	result = start_erasing(&s->erasure, p, &left);
 	if (result == ERASE_DONE)
 		p->erased_index = index;
 	free(left.v);
 	return result;
 }
 
-void erasure_on_rewritten(struct store *s)
+void erasure_on_rewritten(struct erasing *e)
 {
-	struct part *part = s->clean.part;
+	struct part *part = e->store->clean.part;
 
 	if (is_intact(part->plog, part->clean_base))
-		part->plog->erased_index = s->erasure.keys.index;
+		part->plog->erased_index = e->keys.index;
 }
 
 void store_erase_again(struct store *s, struct plog *p)
@@ -174,48 +169,47 @@ bool store_is_opening_logs(const struct store *s)
 }
 
 /* A journal that was turned off still has its contents. The checkpoint no longer refers to it. */
-static void truncate_unused(struct store *s)
+static void truncate_unused(struct erasing *e)
 {
-	int err = disk_truncate(s->disk, s->journal.fd, 0);
+	int err = disk_truncate(e->store->disk, e->store->journal.fd, 0);
 
 	if (err)
 		LOG_AT(LOG_WARN, "journal", err, "cannot erase purged records");
-	s->erasure.is_wanted = false;
+	e->is_wanted = false;
 }
 
-void erasure_tick(struct store *s)
+void erasure_tick(struct erasing *e)
 {
-	const struct journal *j = &s->journal.ring;
+	const struct journal *j = &e->store->journal.ring;
 	const int64_t cnt = (int64_t)j->block_cnt;
 	int64_t at;
 
-	if (s->erasure.has_spooled)
-		s->erasure.has_spooled = spooling_stop(&s->spooling);
-	if (s->erasure.is_wanted && s->journal.state == RING_NONE)
-		truncate_unused(s);
-	if (!s->erasure.is_wanted || s->journal.state != RING_ON || s->journal.pending_cnt)
+	if (e->has_spooled)
+		e->has_spooled = spooling_stop(&e->store->spooling);
+	if (e->is_wanted && e->store->journal.state == RING_NONE)
+		truncate_unused(e);
+	if (!e->is_wanted || e->store->journal.state != RING_ON || e->store->journal.pending_cnt)
 		return;
 	/* A renewed ring starts again at its first block. */
-	if (s->erasure.seed != j->seed) {
-		s->erasure.seed = j->seed;
-		s->erasure.next_block = -cnt;
-		s->erasure.end_block = -1;
+	if (e->seed != j->seed) {
+		e->seed = j->seed;
+		e->next_block = -cnt;
+		e->end_block = -1;
 	}
-	if (s->erasure.end_block < 0)
-		s->erasure.end_block = (int64_t)j->next_block;
+	if (e->end_block < 0)
+		e->end_block = (int64_t)j->next_block;
 	/* Ordinary writes have replaced the earlier blocks. */
-	at = MAX(s->erasure.next_block, (int64_t)j->next_block - cnt);
-	s->erasure.is_wanted = at < s->erasure.end_block;
-	if (!s->erasure.is_wanted)
+	at = MAX(e->next_block, (int64_t)j->next_block - cnt);
+	e->is_wanted = at < e->end_block;
+	if (!e->is_wanted)
 		return;
-	if ((int64_t)j->usable < s->erasure.end_block) {
-		ring_release(&s->journal, (uint64_t)s->erasure.end_block - 1);
+	if ((int64_t)j->usable < e->end_block) {
+		ring_release(&e->store->journal, (uint64_t)e->end_block - 1);
 		return;
 	}
 	/* Zeros and fsyncs take turns. */
-	s->erasure.has_zeroed = !s->erasure.has_zeroed || list_is_empty(&s->journal.want);
-	if (s->erasure.has_zeroed)
-		s->erasure.next_block =
-			at + ring_zero(&s->journal, (uint64_t)((at + cnt) % cnt),
-				       (unsigned)MIN(s->erasure.end_block - at, ZERO_BLOCKS));
+	e->has_zeroed = !e->has_zeroed || list_is_empty(&e->store->journal.want);
+	if (e->has_zeroed)
+		e->next_block = at + ring_zero(&e->store->journal, (uint64_t)((at + cnt) % cnt),
+					       (unsigned)MIN(e->end_block - at, ZERO_BLOCKS));
 }

@@ -1,4 +1,3 @@
-/* Runs the background work of the key indexes (store/log/keys/key_index.h), one slice per tick. */
 #include "store/store_impl.h"
 
 #define RETRY_MS 1000
@@ -17,37 +16,38 @@ void store_rest_indexing(struct store *s, int64_t mono_ms)
 		s->indexing.rest_ms = mono_ms;
 }
 
-void indexing_tick(struct store *s)
+void indexing_tick(struct indexing *x)
 {
-	struct key_pool *pool = &s->indexing.pool;
+	struct key_pool *pool = &x->pool;
 	const uint64_t work = pool->work;
-	const bool nowait = s->disk->nowait;
+	const bool nowait = x->store->disk->nowait;
 	struct plog *ready;
 	int r;
 
 	/* Like replicas, the indexes may use half of the reserve. */
-	pool->is_disk_full = s->space_full && s->space.free_bytes < s->stats.reserve_bytes / 2;
-	if (s->mono_ms >= s->indexing.retry_ms) {
-		s->indexing.retry_ms = s->mono_ms + RETRY_MS;
+	pool->is_disk_full = x->store->reserve.is_full &&
+			     x->store->reserve.space.free_bytes < x->store->stats.reserve_bytes / 2;
+	if (x->store->mono_ms >= x->retry_ms) {
+		x->retry_ms = x->store->mono_ms + RETRY_MS;
 		key_pool_retry(pool);
 	}
-	s->indexing.has_worked = false;
-	if (s->indexing.is_reading || s->mono_ms < s->indexing.rest_ms || !key_pool_has_work(pool))
+	x->has_worked = false;
+	if (x->is_reading || x->store->mono_ms < x->rest_ms || !key_pool_has_work(pool))
 		return;
-	s->disk->nowait = s->indexing.miss_cnt < MISSES_MAX;
+	x->store->disk->nowait = x->miss_cnt < MISSES_MAX;
 	r = key_pool_step(pool, &ready);
-	s->disk->nowait = nowait;
-	s->indexing.miss_cnt = r && pool->work == work ? s->indexing.miss_cnt + 1 : 0;
-	s->indexing.has_worked = pool->work - work >= pool->slice_work / 2;
+	x->store->disk->nowait = nowait;
+	x->miss_cnt = r && pool->work == work ? x->miss_cnt + 1 : 0;
+	x->has_worked = pool->work - work >= pool->slice_work / 2;
 	if (r)
-		s->indexing.is_reading = !store_read_cold(s, &s->indexing.req, READ_AHEAD_LEN);
+		x->is_reading = !store_read_cold(x->store, &x->req, READ_AHEAD_LEN);
 	if (ready)
-		store_tell(s, STORE_KEYS_READY, ready, 0, "%s", "");
+		store_tell(x->store, STORE_KEYS_READY, ready, 0, "%s", "");
 }
 
-int64_t indexing_deadline(const struct store *s)
+int64_t indexing_deadline(const struct indexing *x)
 {
-	if (key_pool_has_work(&s->indexing.pool) && !s->indexing.is_reading && !s->failed)
-		return MAX(s->mono_ms, s->indexing.rest_ms);
-	return key_pool_needs_retry(&s->indexing.pool) ? s->indexing.retry_ms : INT64_MAX;
+	if (key_pool_has_work(&x->pool) && !x->is_reading && !x->store->failed)
+		return MAX(x->store->mono_ms, x->rest_ms);
+	return key_pool_needs_retry(&x->pool) ? x->retry_ms : INT64_MAX;
 }

@@ -141,7 +141,7 @@ void mending_free(struct mending *m)
 	free(m);
 }
 
-int64_t mending_lacks(const struct mending *m)
+int64_t mending_needed_offset(const struct mending *m)
 {
 	return m->state == M_WAIT && !m->is_refused && !m->is_canceled ? m->next : -1;
 }

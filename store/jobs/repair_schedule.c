@@ -107,7 +107,7 @@ static void examine(struct store *s, struct plog *p)
 		LOG_AT(LOG_WARN, p->dir, r, "cannot prepare the repair; retrying");
 	seg = first_suspect(p);
 	if (seg && seg != plog_active(p))
-		scrub_soon(s, seg);
+		scrub_soon(&s->scrub, seg);
 }
 
 /* The files are intact, so the fault may have come from the index, which is rebuilt on demand. */
@@ -297,7 +297,7 @@ static int64_t advance(struct store *s, struct plog *p)
 	int64_t end;
 
 	if (is_rewriting(s, p))
-		return s->clean.mending ? mending_lacks(s->clean.mending) : -1;
+		return s->clean.mending ? mending_needed_offset(s->clean.mending) : -1;
 	store_find_missing(s, p);
 	while (p->lack_cnt && !has_lacking_segment(p))
 		store_skip_lack(p);
@@ -310,7 +310,7 @@ static int64_t advance(struct store *s, struct plog *p)
 	if (first_suspect(p))
 		examine(s, p);
 	else if (!s->clean.part && store_part_of(p)->raise == R_NONE && mending_find(p, &end))
-		clean_begin(s, store_part_of(p), end, CLEAN_MEND);
+		clean_begin(&s->clean, store_part_of(p), end, CLEAN_MEND);
 	if (!plog_damaged(p) && !has_work(s, p))
 		finish(p);
 	return -1;

@@ -53,8 +53,6 @@ void store_retry_repair(struct plog *p);
 
 /* ---- For scrubbing.c and repair.c ---- */
 
-/* Scrubs this closed segment next, unless another one is waiting for that. */
-void scrub_soon(struct store *s, struct segment *seg);
 void repair_on_scrubbed(const struct store *s, struct segment *seg,
 			const struct scrub_found *found);
 /* Creates an empty .meta for each closed segment that has none, durably. After a rewritten segment,

@@ -1,26 +1,3 @@
-/*
- * Retention: its clock, raising the log start offset, and logging the deletions. Explicit requests
- * to raise a log start use the same steps.
- *
- * A single wall clock reading that is days ahead would make every record look old. Retention
- * therefore has its own clock, store_steady_ms(). It follows the wall clock, except that a forward
- * jump takes effect only after the wall clock has been steady for STORE_STEADY_MS. Until then, time
- * continues from its value before the jump. A backward jump takes effect immediately, because it
- * deletes nothing. In a cluster, this clock also never runs ahead of the other brokers' clocks.
- *
- * A clock that is behind would make new records look old, to the other brokers or after its
- * correction. Timestamps therefore come from store_stamp_ms(), which has a *floor*. The floor is
- * the time of the other brokers, or else the time that continues from before the backward jump.
- * docs/internals/storage.md#clocks has the reasons.
- *
- * At startup there is no monotonic time to compare with. The store therefore saves the floor in
- * the modification time of meta.properties, which nothing else changes. If the wall clock at
- * startup is more than STORE_STEADY_MS ahead of the saved time, that is treated as a jump.
- *
- * Every startup also writes the checkpoint, so its modification time shows the wall clock of the
- * previous run. If that time was already ahead and is at least STORE_STEADY_MS old, the clock has
- * been steady across the two runs, and the jump is accepted.
- */
 #include "lib/base/clock.h"
 #include "lib/base/log.h"
 #include "store/log/plog_impl.h"
@@ -31,157 +8,6 @@
 
 /* The partitions that one tick checks. */
 #define CHECK_SLICE 256U
-
-/* How often the time is saved in meta.properties. It must not lag by STORE_STEADY_MS. */
-#define SAVE_EVERY_MS (STORE_STEADY_MS / 4)
-#define RESUME_SPREAD_MS 60000
-
-/* ---- The clock ---- */
-
-static int64_t changed_ms(struct store *s, const char *path)
-{
-	struct disk_stat st = { 0 };
-
-	return disk_stat(s->disk, path, &st) ? 0 : st.mtime_ms;
-}
-
-void steady_open(struct store *s)
-{
-	int64_t told_ms = changed_ms(s, "meta.properties");
-	int64_t last_ms = changed_ms(s, "checkpoint");
-
-	s->steady.saved_ms = told_ms;
-	/* Several IDs start from the time, so two runs must not continue from the same one. */
-	if (told_ms - s->now_ms >= STORE_CLOCK_JUMP_MS)
-		s->steady.saved_ms += MAX(s->now_ms, 0) % RESUME_SPREAD_MS;
-	if (told_ms <= 0 || s->now_ms - told_ms < STORE_STEADY_MS)
-		return;
-	if (last_ms - told_ms >= STORE_STEADY_MS && s->now_ms - last_ms >= STORE_STEADY_MS)
-		return;
-	s->steady.told_ms = told_ms;
-	LOG_AT(LOG_WARN, "store", 0,
-	       "the clock is %lld s ahead of the last time recorded in the data directory; "
-	       "time-based expiry is paused until the clock is steady for an hour",
-	       (long long)((s->now_ms - told_ms) / 1000));
-}
-
-static void steady_save(struct store *s)
-{
-	s->steady.told_ms = s->mono_ms + s->steady.floor_skew_ms;
-	disk_set_mtime(s->disk, "meta.properties", s->steady.told_ms);
-}
-
-static void steady_begin(struct store *s)
-{
-	s->steady.is_held = s->steady.told_ms > 0;
-	s->steady.skew_ms = s->steady.is_held ? s->steady.told_ms - s->mono_ms : s->skew_ms;
-	s->steady.since_ms = s->mono_ms;
-	s->steady.floor_skew_ms = s->steady.saved_ms - s->mono_ms;
-}
-
-/* Without other clocks, the floor falls only by a small step that has lasted for an hour. */
-static void move_floor(struct store *s)
-{
-	const struct store_clocks *others = &s->steady.others;
-	int64_t skew_ms = store_steady_ms(s) - s->mono_ms;
-	int64_t fall_ms = s->steady.floor_skew_ms - skew_ms;
-
-	if (others->state == CLOCKS_KNOWN)
-		s->steady.floor_skew_ms = MAX(skew_ms, others->low_skew_ms);
-	else if (fall_ms < STORE_CLOCK_JUMP_MS ||
-		 (fall_ms < STORE_STEADY_MS && s->mono_ms - s->steady.since_ms >= STORE_STEADY_MS))
-		s->steady.floor_skew_ms = skew_ms;
-}
-
-static void report_error(struct store *s)
-{
-	int64_t error_ms = store_clock_error_ms(s);
-	const char *source = s->steady.others.state == CLOCKS_KNOWN ? "the other brokers' clocks"
-								    : "an earlier reading";
-
-	if (error_ms && !s->steady.is_wrong)
-		store_tell(s, STORE_CLOCK, NULL, -ETIME, "the clock is %lld s %s %s; %s",
-			   llabs(error_ms) / 1000, error_ms < 0 ? "behind" : "ahead of", source,
-			   error_ms < 0 ? "timestamps use the later time"
-					: "expiry uses the earlier time");
-	else if (!error_ms && s->steady.is_wrong)
-		LOG_AT(LOG_INFO, "store", 0, "the clock is no longer known to be wrong");
-	s->steady.is_wrong = error_ms;
-}
-
-void steady_tick(struct store *s, int64_t jump_ms)
-{
-	bool has_jumped = llabs(jump_ms) >= STORE_CLOCK_JUMP_MS;
-
-	if (!s->ticked)
-		steady_begin(s);
-	if (has_jumped) {
-		s->steady.since_ms = s->mono_ms;
-		s->steady.is_held |= jump_ms > 0;
-	}
-	if (s->steady.is_held && s->mono_ms - s->steady.since_ms >= STORE_STEADY_MS) {
-		s->steady.is_held = false;
-		LOG_AT(LOG_INFO, "store", 0,
-		       "the clock has been steady for an hour; resuming time-based expiry");
-	}
-	if (s->skew_ms < s->steady.skew_ms + STORE_CLOCK_JUMP_MS)
-		s->steady.is_held = false;
-	if (!s->steady.is_held)
-		s->steady.skew_ms = s->skew_ms;
-	move_floor(s);
-	s->now_ms = MAX(s->now_ms, s->now_ms - store_clock_error_ms(s));
-	report_error(s);
-	if (llabs(s->mono_ms + s->steady.floor_skew_ms - s->steady.told_ms) >= SAVE_EVERY_MS)
-		steady_save(s);
-}
-
-void steady_close(struct store *s)
-{
-	if (s->ticked)
-		steady_save(s);
-}
-
-int64_t store_steady_ms(const struct store *s)
-{
-	const struct store_clocks *others = &s->steady.others;
-
-	if (others->state == CLOCKS_AWAITED)
-		return 0;
-	if (others->state == CLOCKS_KNOWN &&
-	    s->steady.skew_ms - others->high_skew_ms >= STORE_CLOCK_JUMP_MS)
-		return s->mono_ms + others->high_skew_ms;
-	return s->mono_ms + s->steady.skew_ms;
-}
-
-void store_set_clocks(struct store *s, const struct store_clocks *others)
-{
-	s->steady.others = *others;
-}
-
-static int64_t floor_skew_ms(const struct store *s)
-{
-	return s->steady.others.state == CLOCKS_KNOWN ? s->steady.others.low_skew_ms
-						      : s->steady.floor_skew_ms;
-}
-
-int64_t store_stamp_ms(const struct store *s, int64_t now_ms, int64_t mono_ms)
-{
-	int64_t floor_ms = s->ticked ? mono_ms + floor_skew_ms(s) : s->steady.saved_ms;
-
-	return floor_ms - now_ms >= STORE_CLOCK_JUMP_MS ? floor_ms : now_ms;
-}
-
-int64_t store_clock_error_ms(const struct store *s)
-{
-	const struct store_clocks *others = &s->steady.others;
-
-	if (floor_skew_ms(s) - s->skew_ms >= STORE_CLOCK_JUMP_MS)
-		return s->skew_ms - floor_skew_ms(s);
-	if (others->state == CLOCKS_KNOWN &&
-	    s->skew_ms - others->high_skew_ms >= STORE_CLOCK_JUMP_MS)
-		return s->skew_ms - others->high_skew_ms;
-	return 0;
-}
 
 /* ---- Logging deletions ---- */
 
@@ -218,10 +44,10 @@ static void log_topic(struct store *s, const struct removed *r)
 }
 
 /* Logs one line for each topic and reason. */
-static void log_removed(struct store *s)
+static void log_removed(struct retention *rt)
 {
-	struct removed *v = (struct removed *)s->removed.data;
-	size_t cnt = s->removed.len / sizeof(*v);
+	struct removed *v = (struct removed *)rt->removed.data;
+	size_t cnt = rt->removed.len / sizeof(*v);
 
 	if (!cnt)
 		return;
@@ -234,14 +60,14 @@ static void log_removed(struct store *s)
 			sum = i;
 		}
 		if (i + 1 == cnt || by_topic(&v[sum], &v[i + 1]))
-			log_topic(s, &v[sum]);
+			log_topic(rt->store, &v[sum]);
 	}
-	buf_reset(&s->removed);
+	buf_reset(&rt->removed);
 }
 
 /* ---- Raising the start ---- */
 
-void retention_done(struct store *s, struct part *part, uint64_t records, uint64_t bytes)
+void retention_done(struct retention *rt, struct part *part, uint64_t records, uint64_t bytes)
 {
 	const struct plog *p = part->plog;
 	struct removed r = { .partition = part->e.partition, .records = records, .bytes = bytes };
@@ -255,27 +81,27 @@ void retention_done(struct store *s, struct part *part, uint64_t records, uint64
 		    plog_bytes(p) >= (uint64_t)p->config.retention_bytes;
 	memcpy(r.topic_id, part->e.topic_id, 16);
 	/* If memory runs out, the log lines are dropped. */
-	buf_put(&s->removed, &r, sizeof(r));
-	if (buf_err(&s->removed))
-		buf_reset(&s->removed);
-	if (list_is_empty(&s->raising))
-		log_removed(s);
+	buf_put(&rt->removed, &r, sizeof(r));
+	if (buf_err(&rt->removed))
+		buf_reset(&rt->removed);
+	if (list_is_empty(&rt->raising))
+		log_removed(rt);
 }
 
-void raise_begin(struct store *s, struct part *part, int64_t offset, uint64_t pos)
+void raise_begin(struct retention *rt, struct part *part, int64_t offset, uint64_t pos)
 {
 	PRE(part->raise == R_NONE);
 	part->raise_offset = offset;
 	part->raise_pos = pos;
 	part->raise = R_SYNC;
-	list_put(&s->raising, &part->raise_link);
-	sync_begin(&s->sync, part);
+	list_put(&rt->raising, &part->raise_link);
+	sync_begin(&rt->store->sync, part);
 }
 
 /* Returns false if the check must be repeated after a read in the background. */
-static bool check_part(struct store *s, struct part *part)
+static bool check_part(struct retention *rt, struct part *part)
 {
-	struct disk *d = s->disk;
+	struct disk *d = rt->store->disk;
 	bool nowait = d->nowait;
 	int64_t offset;
 	uint64_t pos;
@@ -283,12 +109,12 @@ static bool check_part(struct store *s, struct part *part)
 
 	if (!part->plog || part->raise != R_NONE || part->cleaning)
 		return true;
-	d->nowait = s->retention.miss_cnt < DISK_MISSES_MAX + 2 * part->plog->seg_cnt;
-	due = plog_retention(part->plog, store_steady_ms(s), &offset, &pos);
+	d->nowait = rt->miss_cnt < DISK_MISSES_MAX + 2 * part->plog->seg_cnt;
+	due = plog_retention(part->plog, store_steady_ms(rt->store), &offset, &pos);
 	if (due == -EAGAIN && d->nowait) {
 		d->nowait = nowait;
-		s->retention.miss_cnt++;
-		s->retention.is_reading = !store_read_cold(s, &s->retention.req, 0);
+		rt->miss_cnt++;
+		rt->is_reading = !store_read_cold(rt->store, &rt->req, 0);
 		return false;
 	}
 	d->nowait = nowait;
@@ -296,35 +122,35 @@ static bool check_part(struct store *s, struct part *part)
 		LOG_AT(LOG_WARN, part->plog->dir, due, "retention cannot be checked");
 	if (due == 1) {
 		part->raise_expires = true;
-		raise_begin(s, part, offset, pos);
+		raise_begin(rt, part, offset, pos);
 	}
 	return true;
 }
 
-void retention_tick(struct store *s)
+void retention_tick(struct retention *rt)
 {
-	struct list **next = &s->retention.next;
+	struct list **next = &rt->next;
 
-	if (!*next && s->mono_ms >= s->retention_due_ms) {
-		s->retention_due_ms = clock_add(s->mono_ms, s->config.retention_check_ms);
-		log_removed(s);
-		*next = s->parts.next;
+	if (!*next && rt->store->mono_ms >= rt->due_ms) {
+		rt->due_ms = clock_add(rt->store->mono_ms, rt->store->config.retention_check_ms);
+		log_removed(rt);
+		*next = rt->store->parts.next;
 	}
-	if (!*next || s->retention.is_reading)
+	if (!*next || rt->is_reading)
 		return;
-	for (unsigned i = 0; i < CHECK_SLICE && *next != &s->parts; i++) {
-		if (!check_part(s, LIST_ENTRY(*next, struct part, all)))
+	for (unsigned i = 0; i < CHECK_SLICE && *next != &rt->store->parts; i++) {
+		if (!check_part(rt, LIST_ENTRY(*next, struct part, all)))
 			return;
-		s->retention.miss_cnt = 0;
+		rt->miss_cnt = 0;
 		*next = (*next)->next;
 	}
-	if (*next == &s->parts)
+	if (*next == &rt->store->parts)
 		*next = NULL;
 }
 
-int64_t retention_deadline(const struct store *s)
+int64_t retention_deadline(const struct retention *rt)
 {
-	return s->retention.next ? s->mono_ms + 1 : s->retention_due_ms;
+	return rt->next ? rt->store->mono_ms + 1 : rt->due_ms;
 }
 
 /* ---- A full disk ---- */
@@ -359,7 +185,7 @@ static int64_t find_trim(struct store *s, struct plog *p)
 		uint64_t freed = (uint64_t)e->meta_pos + e->data_pos;
 
 		if (freed <= excess)
-			return freed >= len / 2 && len - freed <= s->space.free_bytes / 2
+			return freed >= len / 2 && len - freed <= s->reserve.space.free_bytes / 2
 				       ? seg->base_offset + e->offset
 				       : 0;
 	}
@@ -377,14 +203,14 @@ static bool trim_part(struct store *s, struct part *part)
 	if (!offset || (p->seg_cnt == 1 && plog_roll(p, s->now_ms)) || p->seg_cnt == 1)
 		return false;
 	if (part->raise == R_NONE && offset <= p->start_offset) {
-		clean_begin(s, part, p->segs[1]->base_offset, CLEAN_TRIM);
+		clean_begin(&s->clean, part, p->segs[1]->base_offset, CLEAN_TRIM);
 		return true;
 	}
 	if (part->raise == R_NONE) {
 		if (plog_offset_to_pos(p, offset, &pos))
 			return false;
 		part->raise_expires = true;
-		raise_begin(s, part, offset, pos);
+		raise_begin(&s->retention, part, offset, pos);
 	}
 	s->clean.due_ms = clock_add(s->mono_ms, TRIM_POLL_MS);
 	return true;
@@ -403,7 +229,7 @@ bool retention_trim(struct store *s)
 /* ---- Explicit requests to raise the log start ---- */
 
 struct raise_request {
-	struct list link; /* in store->asks */
+	struct list link; /* in store->retention.asks */
 	struct part *part;
 	int64_t offset;
 	uint64_t pos;
@@ -419,40 +245,41 @@ static void request_done(struct store *s, struct raise_request *a)
 }
 
 /* On a full disk, the commit that pins the log may need the space of the earlier segments. */
-static void raise_to_pin(struct store *s, struct part *part)
+static void raise_to_pin(struct retention *rt, struct part *part)
 {
 	struct plog *p = part->plog;
 	uint64_t pos;
 
-	STORE_MAY_BLOCK(s);
+	STORE_MAY_BLOCK(rt->store);
 	if (p->pinned_offset > p->start_offset && !plog_offset_to_pos(p, p->pinned_offset, &pos))
-		raise_begin(s, part, p->pinned_offset, pos);
+		raise_begin(rt, part, p->pinned_offset, pos);
 }
 
-void asks_step(struct store *s)
+void asks_step(struct retention *rt)
 {
-	LIST_FOREACH_SAFE(node, tmp, &s->asks) {
+	LIST_FOREACH_SAFE(node, tmp, &rt->asks) {
 		struct raise_request *a = LIST_ENTRY(node, struct raise_request, link);
 		struct part *part = a->part;
 
 		/* A replica may have discarded its log since the request. */
 		if (part->deleted || part->plog->start_offset >= a->offset ||
 		    part->plog->next_offset < a->offset) {
-			request_done(s, a);
+			request_done(rt->store, a);
 			continue;
 		}
 		/* Wait for a raise, a compaction or a commit in progress. */
 		if (part->raise != R_NONE || part->cleaning)
 			continue;
 		if (a->offset > part->plog->pinned_offset) {
-			raise_to_pin(s, part);
+			raise_to_pin(rt, part);
 			continue;
 		}
 		/* Roll the log so that the active segment can be deleted too. If a full disk
 		 * prevents that, its space is reclaimed once the segment is full. */
-		if (a->offset == part->plog->next_offset && plog_roll(part->plog, s->now_ms))
+		if (a->offset == part->plog->next_offset &&
+		    plog_roll(part->plog, rt->store->now_ms))
 			LOG_AT(LOG_WARN, part->plog->dir, 0, "the last segment cannot be sealed");
-		raise_begin(s, part, a->offset, a->pos);
+		raise_begin(rt, part, a->offset, a->pos);
 	}
 }
 
@@ -484,24 +311,24 @@ int store_raise_starts(struct store *s, const struct store_start *starts, unsign
 		if (err)
 			free(LIST_ENTRY(node, struct raise_request, link));
 		else
-			list_put(&s->asks, node);
+			list_put(&s->retention.asks, node);
 	}
 	if (err) {
 		store_note_free(s, note);
 		return err;
 	}
 	note->asks = cnt;
-	asks_step(s);
+	asks_step(&s->retention);
 	return -EINPROGRESS;
 }
 
 bool store_is_raising(const struct store *s)
 {
-	return !list_is_empty(&s->raising);
+	return !list_is_empty(&s->retention.raising);
 }
 
-void asks_free(struct store *s)
+void asks_free(struct retention *rt)
 {
-	LIST_FOREACH_SAFE(node, tmp, &s->asks)
-		request_done(s, LIST_ENTRY(node, struct raise_request, link));
+	LIST_FOREACH_SAFE(node, tmp, &rt->asks)
+		request_done(rt->store, LIST_ENTRY(node, struct raise_request, link));
 }

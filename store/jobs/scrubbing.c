@@ -1,12 +1,3 @@
-/*
- * Schedules the scrubbing of segments (scrub.h), so that corruption is found before a reader needs
- * the data. repair_schedule.c acts on the results.
- *
- * The closed segments of all open logs, and the active segments of replicated logs, are numbered
- * consecutively and scrubbed one at a time, each once per log.scrub.interval.ms. The wall clock
- * selects the first segment after a startup, so a broker that restarts often still covers all of
- * them.
- */
 #include "lib/base/clock.h"
 #include "lib/base/log.h"
 #include "store/jobs/repair_schedule.h"
@@ -60,48 +51,50 @@ static struct segment *find_segment(const struct store *s, uint64_t number)
 }
 
 /* Returns the segment to scrub now, or NULL, and schedules the next one in scrub.due_ms. */
-static struct segment *take_next(struct store *s)
+static struct segment *take_next(struct scrubbing *sc)
 {
-	int64_t interval_ms = s->config.scrub_ms;
-	double part = (double)(MAX(store_steady_ms(s), 0) % interval_ms) / (double)interval_ms;
-	uint64_t cnt = count_segments(s);
+	int64_t interval_ms = sc->store->config.scrub_ms;
+	double part =
+		(double)(MAX(store_steady_ms(sc->store), 0) % interval_ms) / (double)interval_ms;
+	uint64_t cnt = count_segments(sc->store);
 
-	if (!s->scrub.has_begun)
-		s->scrub.next = (uint64_t)(part * (double)cnt);
-	if (s->scrub.next >= cnt)
-		s->scrub.next = 0;
-	s->scrub.has_begun = cnt > 0;
-	s->scrub.turn_ms = s->mono_ms + (cnt ? (int64_t)((uint64_t)interval_ms / cnt)
-					     : MIN(interval_ms, STORE_SCRUB_LOOK_MS));
-	s->scrub.due_ms = s->scrub.turn_ms;
-	return find_segment(s, s->scrub.next++);
+	if (!sc->has_begun)
+		sc->next = (uint64_t)(part * (double)cnt);
+	if (sc->next >= cnt)
+		sc->next = 0;
+	sc->has_begun = cnt > 0;
+	sc->turn_ms = sc->store->mono_ms + (cnt ? (int64_t)((uint64_t)interval_ms / cnt)
+						: MIN(interval_ms, SCRUB_IDLE_MS));
+	sc->due_ms = sc->turn_ms;
+	return find_segment(sc->store, sc->next++);
 }
 
-static void scrub_submit(struct store *s)
+static void scrub_submit(struct scrubbing *sc)
 {
-	int err = store_submit(s, &s->scrub.req, s);
+	int err = store_submit(sc->store, &sc->req, sc);
 
-	s->scrub.is_busy = !err;
+	sc->is_busy = !err;
 	/* Readers wait for the repair of a suspect segment. If too many requests were in flight,
 	 * the submission is retried after the pause. */
-	s->scrub.due_ms = s->mono_ms + (!err && s->scrub.seg->is_suspect ? 0 : PAUSE_MS);
+	sc->due_ms = sc->store->mono_ms + (!err && sc->seg->is_suspect ? 0 : PAUSE_MS);
 }
 
-static void scrub_begin(struct store *s, struct segment *seg)
+static void scrub_begin(struct scrubbing *sc, struct segment *seg)
 {
-	if (scrub_new(seg, &s->scrub.scrub))
+	PRE(!sc->scrub && !sc->is_busy);
+	if (scrub_new(seg, &sc->scrub))
 		return;
 	/* Unlike a reference, a hold does not prevent the segment's files from being replaced. */
 	segment_hold(seg);
-	s->scrub.seg = seg;
+	sc->seg = seg;
 	/* The scrub loads the pages from the disk again. */
-	buf_fini(&s->scrub.seg->sendable);
-	s->scrub.was_packed = seg->is_packed;
+	buf_fini(&sc->seg->sendable);
+	sc->was_packed = seg->is_packed;
 	seg->was_cut = false;
-	s->scrub.req = (struct disk_req){
-		.op = DISK_OP_CALL, .fd = -1, .call = scrub_step, .buf = s->scrub.scrub
+	sc->req = (struct disk_req){
+		.op = DISK_OP_CALL, .fd = -1, .call = scrub_step, .buf = sc->scrub
 	};
-	scrub_submit(s);
+	scrub_submit(sc);
 }
 
 static bool is_in_log(const struct segment *seg)
@@ -113,90 +106,99 @@ static bool is_in_log(const struct segment *seg)
 }
 
 /* Whether the scrubbed files still belong to the log, unchanged. */
-static bool is_current(const struct store *s)
+static bool is_current(const struct scrubbing *sc)
 {
-	const struct segment *seg = s->scrub.seg;
+	const struct segment *seg = sc->seg;
 
-	return is_in_log(seg) && seg->is_packed == s->scrub.was_packed && !seg->was_cut;
+	return is_in_log(seg) && seg->is_packed == sc->was_packed && !seg->was_cut;
 }
 
-void scrub_soon(struct store *s, struct segment *seg)
+void scrub_soon(struct scrubbing *sc, struct segment *seg)
 {
-	if (s->scrub.again || s->scrub.seg == seg)
+	if (sc->again || sc->seg == seg)
 		return;
 	segment_hold(seg);
-	s->scrub.again = seg;
-	s->scrub.due_ms = MIN(s->scrub.due_ms, s->mono_ms);
+	sc->again = seg;
+	sc->due_ms = MIN(sc->due_ms, sc->store->mono_ms);
 }
 
-void scrub_end(struct store *s)
+static void scrub_end(struct scrubbing *sc)
 {
-	scrub_free(s->scrub.scrub);
-	segment_unhold(s->scrub.seg);
-	s->scrub.scrub = NULL;
-	s->scrub.seg = NULL;
-	s->scrub.due_ms = s->scrub.again ? s->mono_ms : MAX(s->scrub.turn_ms, s->mono_ms);
+	scrub_free(sc->scrub);
+	segment_unhold(sc->seg);
+	sc->scrub = NULL;
+	sc->seg = NULL;
+	sc->due_ms = sc->again ? sc->store->mono_ms : MAX(sc->turn_ms, sc->store->mono_ms);
 }
 
-static void scrub_continue(struct store *s)
+void scrub_stop(struct scrubbing *sc)
 {
-	struct scrub_found found = scrub_found(s->scrub.scrub);
+	if (sc->scrub)
+		scrub_end(sc);
+	segment_unhold(sc->again);
+	sc->again = NULL;
+}
+
+static void scrub_continue(struct scrubbing *sc)
+{
+	struct scrub_found found = scrub_found(sc->scrub);
 
 	if (!found.err && !found.is_done) {
-		scrub_submit(s);
+		scrub_submit(sc);
 		return;
 	}
-	s->stats.bytes_scrubbed += found.bytes;
-	if (!found.err && is_current(s)) {
+	sc->store->stats.bytes_scrubbed += found.bytes;
+	if (!found.err && is_current(sc)) {
 		if (found.damage)
-			segment_distrust(s->scrub.seg);
-		if (is_replicated(s->scrub.seg->plog))
-			repair_on_scrubbed(s, s->scrub.seg, &found);
+			segment_distrust(sc->seg);
+		if (is_replicated(sc->seg->plog))
+			repair_on_scrubbed(sc->store, sc->seg, &found);
 		else
-			s->scrub.seg->damage = found.damage;
-		scrub_tell(s->scrub.scrub, batch_cache_damage(s->cache));
+			sc->seg->damage = found.damage;
+		scrub_tell(sc->scrub, batch_cache_damage(sc->store->cache));
 	}
-	scrub_end(s);
+	scrub_end(sc);
 }
 
 /* A repair needs its scrubs even if periodic scrubbing is disabled. */
-static bool has_work(const struct store *s)
+static bool has_work(const struct scrubbing *sc)
 {
-	return !s->scrub.is_busy && (s->config.scrub_ms || s->scrub.scrub || s->scrub.again);
+	return !sc->is_busy && (sc->store->config.scrub_ms || sc->scrub || sc->again);
 }
 
-void scrub_tick(struct store *s)
+void scrub_tick(struct scrubbing *sc)
 {
-	struct segment *seg = s->scrub.again;
+	struct segment *seg = sc->again;
 
-	if (!has_work(s) || s->mono_ms < s->scrub.due_ms)
+	if (!has_work(sc) || sc->store->mono_ms < sc->due_ms)
 		return;
-	if (s->scrub.scrub && seg && !s->scrub.seg->is_suspect) {
+	if (sc->scrub && seg && !sc->seg->is_suspect) {
 		/* The periodic scrub yields, and repeats its segment afterward. */
-		s->scrub.next--;
-		s->scrub.turn_ms = 0;
-		scrub_end(s);
+		sc->next--;
+		sc->turn_ms = 0;
+		scrub_end(sc);
 	}
-	if (s->scrub.scrub) {
-		scrub_continue(s);
+	if (sc->scrub) {
+		scrub_continue(sc);
 		return;
 	}
 	if (!seg)
-		seg = take_next(s);
+		seg = take_next(sc);
 	else if (!is_in_log(seg) || seg == plog_active(seg->plog))
 		seg = NULL;
 	if (seg)
-		scrub_begin(s, seg);
-	segment_unhold(s->scrub.again);
-	s->scrub.again = NULL;
+		scrub_begin(sc, seg);
+	segment_unhold(sc->again);
+	sc->again = NULL;
 }
 
-int64_t scrub_deadline(const struct store *s)
+int64_t scrub_deadline(const struct scrubbing *sc)
 {
-	return has_work(s) ? s->scrub.due_ms : INT64_MAX;
+	return has_work(sc) ? sc->due_ms : INT64_MAX;
 }
 
-void scrub_on_disk(struct store *s)
+void scrub_on_disk(struct scrubbing *sc)
 {
-	s->scrub.is_busy = false;
+	PRE(sc->is_busy);
+	sc->is_busy = false;
 }

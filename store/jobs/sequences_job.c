@@ -1,15 +1,3 @@
-/*
- * The background job that advances sequence snapshots (sequences_log.h), one partition at a time.
- * It runs after a sync in place, if the log has grown enough or if batches are about to be removed.
- *
- *   queued --> JOB_READ --> JOB_REPLAY --> JOB_WRITE --> done
- *
- * Each step ends by submitting a disk request, and its completion starts the next step. The event
- * loop therefore never waits for the device, and store_wait() can wait for the job.
- *
- * A failure does not hold up retention, which must work on a full disk. The old snapshot stays,
- * and the next replay records the removed batches as a hole.
- */
 #include "lib/base/log.h"
 #include "store/replica/sequences_log.h"
 #include "store/store_impl.h"
@@ -73,73 +61,70 @@ static void yield(struct disk *d, void *job)
 
 /* ---- Steps ---- */
 
-static void submit(struct store *s)
+static void submit(struct snapshotting *sn)
 {
-	s->sequences.is_unsubmitted = store_submit(s, &s->sequences.req, s) != 0;
+	sn->is_unsubmitted = store_submit(sn->store, &sn->req, sn) != 0;
 }
 
-static void submit_call(struct store *s, void (*call)(struct disk *d, void *job))
+static void submit_call(struct snapshotting *sn, void (*call)(struct disk *d, void *job))
 {
-	s->sequences.req = (struct disk_req){
-		.op = DISK_OP_CALL, .fd = -1, .call = call, .buf = s->sequences.job
-	};
-	submit(s);
+	sn->req = (struct disk_req){ .op = DISK_OP_CALL, .fd = -1, .call = call, .buf = sn->job };
+	submit(sn);
 }
 
 /* Lets retention or compaction continue, if it waits for the snapshot. */
-static void release(struct store *s, struct part *part, int err)
+static void release(struct snapshotting *sn, struct part *part, int err)
 {
 	if (part->deleted)
 		return;
 	if (err)
 		LOG_AT(LOG_WARN, part->plog->dir, err, "cannot save producer sequences");
-	if (!err && part->sequences_offset < removal_end(s, part)) {
+	if (!err && part->sequences_offset < removal_end(sn->store, part)) {
 		list_remove(&part->sequences_link);
-		list_put(&s->sequences.queue, &part->sequences_link);
+		list_put(&sn->queue, &part->sequences_link);
 	} else if (part->raise == R_SEQUENCES) {
-		raise_step(s, part);
+		raise_step(sn->store, part);
 	}
 }
 
-static void begin_next(struct store *s)
+static void begin_next(struct snapshotting *sn)
 {
-	while (!s->sequences.job && !list_is_empty(&s->sequences.queue)) {
-		struct part *part =
-			LIST_ENTRY(s->sequences.queue.next, struct part, sequences_link);
+	while (!sn->job && !list_is_empty(&sn->queue)) {
+		struct part *part = LIST_ENTRY(sn->queue.next, struct part, sequences_link);
 		struct sequences_job *j = calloc(1, sizeof(*j));
 
 		list_remove(&part->sequences_link);
 		if (!j) {
-			release(s, part, -ENOMEM);
+			release(sn, part, -ENOMEM);
 			continue;
 		}
 		j->part = part;
 		sequences_path(part->plog, j->path);
-		s->sequences.job = j;
-		submit_call(s, read_file);
+		sn->job = j;
+		submit_call(sn, read_file);
 	}
 }
 
-void sequences_job_free(struct store *s)
+void sequences_job_free(struct snapshotting *sn)
 {
-	struct sequences_job *j = s->sequences.job;
+	struct sequences_job *j = sn->job;
 
 	if (!j)
 		return;
 	sequences_fini(&j->table);
 	buf_fini(&j->bytes);
 	free(j);
-	s->sequences.job = NULL;
-	s->sequences.is_unsubmitted = false;
+	sn->job = NULL;
+	sn->is_unsubmitted = false;
 }
 
-static void finish(struct store *s, int err)
+static void finish(struct snapshotting *sn, int err)
 {
-	struct part *part = s->sequences.job->part;
+	struct part *part = sn->job->part;
 
-	sequences_job_free(s);
-	release(s, part, err);
-	begin_next(s);
+	sequences_job_free(sn);
+	release(sn, part, err);
+	begin_next(sn);
 }
 
 static void save(struct store *s, struct sequences_job *j)
@@ -152,16 +137,16 @@ static void save(struct store *s, struct sequences_job *j)
 	    (!j->has_file && !j->table.cnt &&
 	     j->table.offset - j->part->plog->start_offset < SNAPSHOT_RECORDS)) {
 		j->part->sequences_offset = j->table.offset;
-		finish(s, 0);
+		finish(&s->sequences, 0);
 		return;
 	}
 	buf_reset(&j->bytes);
 	sequences_encode(&j->table, j->part->plog->topic_id, &j->bytes);
 	j->state = JOB_WRITE;
 	if (buf_err(&j->bytes))
-		finish(s, -ENOMEM);
+		finish(&s->sequences, -ENOMEM);
 	else
-		submit_call(s, write_file);
+		submit_call(&s->sequences, write_file);
 }
 
 static void replay(struct store *s, struct sequences_job *j)
@@ -177,25 +162,26 @@ static void replay(struct store *s, struct sequences_job *j)
 	if (r == -EAGAIN) {
 		/* The descriptor may be closed before a retry, so the step is repeated instead. */
 		if (store_read_cold(s, &s->sequences.req, 0))
-			submit_call(s, yield);
+			submit_call(&s->sequences, yield);
 	} else if (r == -EINPROGRESS) {
-		submit_call(s, yield);
+		submit_call(&s->sequences, yield);
 	} else if (r) {
-		finish(s, r);
+		finish(&s->sequences, r);
 	} else {
 		save(s, j);
 	}
 }
 
-void sequences_job_on_disk(struct store *s)
+void sequences_job_on_disk(struct snapshotting *sn)
 {
-	struct sequences_job *j = s->sequences.job;
+	struct sequences_job *j = sn->job;
 	int r = 0;
 
+	PRE(j && !sn->is_unsubmitted);
 	if (j->state == JOB_WRITE && !j->err)
 		j->part->sequences_offset = j->table.offset;
 	if (j->state == JOB_WRITE || j->part->deleted || j->is_cancelled) {
-		finish(s, j->state == JOB_WRITE ? j->err : 0);
+		finish(sn, j->state == JOB_WRITE ? j->err : 0);
 		return;
 	}
 	if (j->state == JOB_READ) {
@@ -205,41 +191,40 @@ void sequences_job_on_disk(struct store *s)
 		j->state = JOB_REPLAY;
 	}
 	if (r)
-		finish(s, r);
+		finish(sn, r);
 	else
-		replay(s, j);
+		replay(sn->store, j);
 }
 
-void sequences_job_tick(struct store *s)
+void sequences_job_tick(struct snapshotting *sn)
 {
-	if (s->sequences.is_unsubmitted)
-		submit(s);
+	if (sn->is_unsubmitted)
+		submit(sn);
 }
 
-void sequences_job_on_synced(struct store *s, struct part *part)
+void sequences_job_on_synced(struct snapshotting *sn, struct part *part)
 {
-	bool is_needed = part->sequences_offset < removal_end(s, part);
+	bool is_needed = part->sequences_offset < removal_end(sn->store, part);
 
 	if (!is_needed && part->raise == R_SEQUENCES)
-		raise_step(s, part);
-	if (sequences_job_has(s, part) ||
+		raise_step(sn->store, part);
+	if (sequences_job_has(sn, part) ||
 	    (!is_needed && safe_end(part) - part->sequences_offset < SNAPSHOT_RECORDS))
 		return;
-	list_put(&s->sequences.queue, &part->sequences_link);
-	begin_next(s);
+	list_put(&sn->queue, &part->sequences_link);
+	begin_next(sn);
 }
 
-bool sequences_job_has(const struct store *s, const struct part *part)
+bool sequences_job_has(const struct snapshotting *sn, const struct part *part)
 {
-	return !list_is_empty(&part->sequences_link) ||
-	       (s->sequences.job && s->sequences.job->part == part);
+	return !list_is_empty(&part->sequences_link) || (sn->job && sn->job->part == part);
 }
 
-void sequences_job_cancel(struct store *s, struct part *part)
+void sequences_job_cancel(struct snapshotting *sn, struct part *part)
 {
 	if (part->raise == R_SEQUENCES)
 		return;
 	list_remove(&part->sequences_link);
-	if (s->sequences.job && s->sequences.job->part == part)
-		s->sequences.job->is_cancelled = true;
+	if (sn->job && sn->job->part == part)
+		sn->job->is_cancelled = true;
 }

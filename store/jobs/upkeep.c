@@ -11,76 +11,80 @@
 
 static uint64_t reserve_bytes(const struct store *s)
 {
-	uint64_t part = (uint64_t)((double)s->space.total_bytes * s->config.reserve_fraction);
+	uint64_t part =
+		(uint64_t)((double)s->reserve.space.total_bytes * s->config.reserve_fraction);
 
 	return MAX(part, s->config.reserve_bytes);
 }
 
 /* Asks the file system, and decides; with some distance between "full" and "free again". */
-static void space_refresh(struct store *s)
+static void space_refresh(struct reserve *rs)
 {
 	uint64_t reserve;
-	int err = disk_space(s->disk, &s->space);
+	int err = disk_space(rs->store->disk, &rs->space);
 
-	s->space_bytes = 0;
-	s->space_left = STORE_SPACE_BYTES;
-	s->space_due_ms = s->mono_ms + STORE_SPACE_AGE_MS;
+	rs->appended_bytes = 0;
+	rs->left_bytes = STORE_SPACE_BYTES;
+	rs->due_ms = rs->store->mono_ms + STORE_SPACE_AGE_MS;
 	if (err) {
 		LOG_AT(LOG_WARN, "store", err, "cannot determine the free disk space");
 		return;
 	}
-	reserve = reserve_bytes(s);
-	s->stats.reserve_bytes = reserve;
+	reserve = reserve_bytes(rs->store);
+	rs->store->stats.reserve_bytes = reserve;
 	/* Appends and preallocation each get half of the space above the reserve. So the checks
 	 * become more frequent as the disk fills, and neither can run far into the reserve. */
-	s->space_left = (s->space.free_bytes - MIN(s->space.free_bytes, reserve)) / 2;
-	s->disk->ahead_left = s->space_left;
-	s->disk->is_limited = true;
-	if (!s->space_full && s->space.free_bytes < reserve) {
-		s->space_full = true;
-		store_tell(s, STORE_SPACE, NULL, -ENOSPC,
+	rs->left_bytes = (rs->space.free_bytes - MIN(rs->space.free_bytes, reserve)) / 2;
+	rs->store->disk->ahead_left = rs->left_bytes;
+	rs->store->disk->is_limited = true;
+	if (!rs->is_full && rs->space.free_bytes < reserve) {
+		rs->is_full = true;
+		store_tell(rs->store, STORE_SPACE, NULL, -ENOSPC,
 			   "%llu MiB are free and the reserve is %llu MiB; rejecting writes",
-			   (unsigned long long)(s->space.free_bytes / MIB),
+			   (unsigned long long)(rs->space.free_bytes / MIB),
 			   (unsigned long long)(reserve / MIB));
-	} else if (s->space_full && s->space.free_bytes >= reserve + reserve / 8) {
-		s->space_full = false;
-		store_tell(s, STORE_SPACE, NULL, 0, "%llu MiB are free; accepting writes again",
-			   (unsigned long long)(s->space.free_bytes / MIB));
+	} else if (rs->is_full && rs->space.free_bytes >= reserve + reserve / 8) {
+		rs->is_full = false;
+		store_tell(rs->store, STORE_SPACE, NULL, 0,
+			   "%llu MiB are free; accepting writes again",
+			   (unsigned long long)(rs->space.free_bytes / MIB));
 	}
 }
 
-int space_check(struct store *s)
+int space_check(struct reserve *rs)
 {
-	if (s->space_bytes >= STORE_SPACE_BYTES || !s->space.total_bytes)
-		space_refresh(s);
-	return s->space_full ? -ENOSPC : 0;
+	if (rs->appended_bytes >= STORE_SPACE_BYTES || !rs->space.total_bytes)
+		space_refresh(rs);
+	return rs->is_full ? -ENOSPC : 0;
 }
 
 void store_update_space(struct store *s)
 {
-	if (!s->space_left && !s->space_full)
-		space_refresh(s);
+	if (!s->reserve.left_bytes && !s->reserve.is_full)
+		space_refresh(&s->reserve);
 }
 
-int space_check_copy(struct store *s)
+int space_check_copy(struct reserve *rs)
 {
 	/* Replicas may use half of the reserve, for which there is no budget. */
-	if (!s->space_left)
-		space_refresh(s);
-	return space_check(s) && s->space.free_bytes < reserve_bytes(s) / 2 ? -ENOSPC : 0;
+	if (!rs->left_bytes)
+		space_refresh(rs);
+	return space_check(rs) && rs->space.free_bytes < reserve_bytes(rs->store) / 2 ? -ENOSPC : 0;
 }
 
 int store_check_space(struct store *s)
 {
-	return space_check(s);
+	return space_check(&s->reserve);
 }
 
 int store_check_room(struct store *s, uint64_t bytes)
 {
-	space_refresh(s);
-	if (!s->space.total_bytes)
+	space_refresh(&s->reserve);
+	if (!s->reserve.space.total_bytes)
 		return 0;
-	return s->space_full || s->space.free_bytes < reserve_bytes(s) + bytes ? -ENOSPC : 0;
+	return s->reserve.is_full || s->reserve.space.free_bytes < reserve_bytes(s) + bytes
+		       ? -ENOSPC
+		       : 0;
 }
 
 int store_fsync(struct store *s, struct plog *p, int64_t now_ms, uint64_t token)
@@ -106,26 +110,6 @@ int store_fsync(struct store *s, struct plog *p, int64_t now_ms, uint64_t token)
 	return -EINPROGRESS;
 }
 
-/* Starts background syncs that free descriptors, if the process has run out of them. */
-static void sync_early(struct store *s)
-{
-	struct list *written = &s->descriptors.written;
-
-	while (s->descriptors.early_cnt && s->sync.cnt < STORE_SYNCS_BACKGROUND && !s->failed) {
-		struct part *part;
-
-		if (list_is_empty(written)) {
-			s->descriptors.early_cnt = 0;
-			return;
-		}
-		part = LIST_ENTRY(written->next, struct part, written_link);
-		s->descriptors.early_cnt--;
-		list_remove(&part->written_link);
-		part->closes_after_sync = true;
-		sync_begin(&s->sync, part);
-	}
-}
-
 /* Each damaged place is told once, when it is met first. */
 static void tell_damage(struct store *s)
 {
@@ -144,7 +128,7 @@ void store_kick(struct store *s)
 	if (!list_is_empty(&s->sync.queue))
 		sync_pump(&s->sync);
 	if (s->journal.unsubmitted_cnt || !list_is_empty(&s->journal.want) ||
-	    !list_is_empty(&s->journal.points) || !list_is_empty(&s->raising))
+	    !list_is_empty(&s->journal.points) || !list_is_empty(&s->retention.raising))
 		journal_kick(&s->journal);
 }
 
@@ -165,15 +149,15 @@ void store_on_disk(struct store *s, struct disk_req *req)
 	} else if (req == &s->journal.creation.req) {
 		ring_make_step(&s->journal);
 	} else if (req == &s->deletion.req) {
-		deletion_on_disk(s);
+		deletion_on_disk(&s->deletion);
 	} else if (req == &s->clean.req) {
-		clean_on_disk(s);
+		clean_on_disk(&s->clean);
 	} else if (req == &s->scrub.req) {
-		scrub_on_disk(s);
+		scrub_on_disk(&s->scrub);
 	} else if (req == &s->sequences.req) {
-		sequences_job_on_disk(s);
+		sequences_job_on_disk(&s->sequences);
 	} else if (req == &s->allocation.req) {
-		allocation_on_disk(s);
+		allocation_on_disk(&s->allocation);
 	} else if (req == &s->retention.req) {
 		s->retention.is_reading = false;
 	} else if (req == &s->indexing.req) {
@@ -187,13 +171,13 @@ void store_on_disk(struct store *s, struct disk_req *req)
 		sync_on_disk(&s->sync, req->ctx);
 		ring_step(&s->journal);
 		sync_aged(&s->sync);
-		sync_early(s);
+		sync_early(&s->descriptors);
 	}
-	asks_step(s);
+	asks_step(&s->retention);
 	store_kick(s);
 }
 
-/* One step in raising a log's start, or in making it ready to be cleaned; see store_impl.h. */
+/* One step in raising a log's start, or in making it ready to be cleaned; see retention.h. */
 void raise_step(struct store *s, struct part *part)
 {
 	struct plog *p = part->plog;
@@ -224,7 +208,7 @@ void raise_step(struct store *s, struct part *part)
 	part->raise = R_NONE;
 	list_remove(&part->raise_link);
 	if (part->cleaning) {
-		clean_raised(s, part);
+		clean_raised(&s->clean, part);
 		return;
 	}
 	part->e.start_offset = part->raise_offset;
@@ -236,10 +220,10 @@ void raise_step(struct store *s, struct part *part)
 	bytes -= MIN(bytes, plog_bytes(p));
 	s->stats.segments_deleted += cnt - MIN(cnt, p->seg_cnt);
 	s->stats.bytes_deleted += bytes;
-	retention_done(s, part, (uint64_t)(p->start_offset - start), bytes);
+	retention_done(&s->retention, part, (uint64_t)(p->start_offset - start), bytes);
 	store_tell(s, STORE_START_RAISED, p, 0, "%s", "");
 	/* Room may be free now, and writers wait for it. */
-	space_refresh(s);
+	space_refresh(&s->reserve);
 }
 
 bool describes_later(int err)
@@ -249,28 +233,28 @@ bool describes_later(int err)
 }
 
 /* Describes what has been owed for long enough. */
-static void describe_due(struct store *s)
+static void describe_due(struct describing *d)
 {
-	if (s->mono_ms < s->describe_due_ms)
+	if (d->store->mono_ms < d->due_ms)
 		return;
-	s->describe_due_ms = 0;
-	LIST_FOREACH_SAFE(node, tmp, &s->owing) {
+	d->due_ms = 0;
+	LIST_FOREACH_SAFE(node, tmp, &d->owing) {
 		struct plog *p = LIST_ENTRY(node, struct plog, debt_link);
 		struct part *part = store_part_of(p);
-		int64_t age = s->now_ms - part->debt_since_ms;
+		int64_t age = d->store->now_ms - part->debt_since_ms;
 		int err;
 
 		/* Ordered by age; a clock that went back counts as due. */
 		if (age >= 0 && age < STORE_DEBT_AGE_MS)
 			return;
-		s->disk->round++; /* nobody holds a descriptor of the one before */
+		d->store->disk->round++; /* nobody holds a descriptor of the one before */
 		err = plog_describe(p);
 		if (describes_later(err)) {
-			s->describe_due_ms = s->mono_ms + STORE_DEBT_RETRY_MS;
+			d->due_ms = d->store->mono_ms + STORE_DEBT_RETRY_MS;
 			return;
 		}
 		if (err)
-			store_fail(s, err, "describing", p->dir);
+			store_fail(d->store, err, "describing", p->dir);
 		list_remove(node);
 	}
 }
@@ -282,7 +266,7 @@ static void watch_clock(struct store *s, int64_t now_ms, int64_t mono_ms)
 	s->skew_ms = skew;
 	s->now_ms = now_ms;
 	s->mono_ms = mono_ms;
-	steady_tick(s, jump);
+	steady_tick(&s->steady, jump);
 	if (llabs(jump) >= STORE_CLOCK_JUMP_MS)
 		store_tell(s, STORE_CLOCK, NULL, 0, "the clock jumped by %lld ms%s",
 			   (long long)jump,
@@ -292,10 +276,10 @@ static void watch_clock(struct store *s, int64_t now_ms, int64_t mono_ms)
 	if (s->ticked)
 		return;
 	s->ticked = true;
-	s->retention_due_ms = clock_add(mono_ms, s->config.retention_check_ms);
-	s->idle_due_ms = mono_ms + STORE_IDLE_MS;
+	s->retention.due_ms = clock_add(mono_ms, s->config.retention_check_ms);
+	s->descriptors.idle_due_ms = mono_ms + STORE_IDLE_MS;
 	s->clean.due_ms = mono_ms;
-	s->scrub.due_ms = mono_ms + MIN(s->config.scrub_ms, STORE_SCRUB_LOOK_MS);
+	s->scrub.due_ms = mono_ms + MIN(s->config.scrub_ms, SCRUB_IDLE_MS);
 	s->checkpoint.due_ms = s->checkpoint.due_ms ? mono_ms + STORE_CHECKPOINT_AGE_MS : 0;
 	/* Of logs that were opened before there was a clock. */
 	LIST_FOREACH(node, &s->sync.unsynced)
@@ -308,49 +292,50 @@ void store_tick(struct store *s, int64_t now_ms, int64_t mono_ms)
 	watch_clock(s, now_ms, mono_ms);
 	if (s->failed)
 		return;
-	describe_due(s);
+	describe_due(&s->describing);
 	spooling_tick(&s->spooling);
 	sync_late(&s->sync);
 	if (s->journal.state == RING_WANTED)
 		ring_make_step(&s->journal);
-	if (mono_ms >= s->space_due_ms)
-		space_refresh(s);
-	retention_tick(s);
-	idle_tick(s);
+	if (mono_ms >= s->reserve.due_ms)
+		space_refresh(&s->reserve);
+	retention_tick(&s->retention);
+	idle_tick(&s->descriptors);
 	batch_cache_age(s->cache, mono_ms);
 	if (s->checkpoint.is_wanted || (s->checkpoint.due_ms && mono_ms >= s->checkpoint.due_ms))
 		ckpt_begin(&s->checkpoint);
 	backlog_tick(&s->backlog);
-	clean_tick(s);
-	scrub_tick(s);
-	indexing_tick(s);
+	clean_tick(&s->clean);
+	scrub_tick(&s->scrub);
+	indexing_tick(&s->indexing);
 	stall_tick(&s->stall);
-	sequences_job_tick(s);
-	asks_step(s);
+	sequences_job_tick(&s->sequences);
+	asks_step(&s->retention);
 	ring_step(&s->journal);
 	sync_aged(&s->sync);
-	sync_early(s);
-	deletion_tick(s);
-	erasure_tick(s);
+	sync_early(&s->descriptors);
+	deletion_tick(&s->deletion);
+	erasure_tick(&s->erasure);
 	store_kick(s);
 }
 
 int64_t store_deadline(const struct store *s)
 {
-	int64_t due = MIN(MIN(retention_deadline(s), s->idle_due_ms), clean_deadline(s));
+	int64_t due = MIN(MIN(retention_deadline(&s->retention), s->descriptors.idle_due_ms),
+			  clean_deadline(&s->clean));
 
-	due = MIN(due, MIN(scrub_deadline(s), stall_deadline(&s->stall)));
-	due = MIN(due, MIN(indexing_deadline(s), spooling_deadline(&s->spooling)));
+	due = MIN(due, MIN(scrub_deadline(&s->scrub), stall_deadline(&s->stall)));
+	due = MIN(due, MIN(indexing_deadline(&s->indexing), spooling_deadline(&s->spooling)));
 	if (!s->ticked || s->journal.state == RING_WANTED)
 		return s->mono_ms;
-	if (!list_is_empty(&s->owing)) {
-		const struct plog *p = LIST_ENTRY(s->owing.next, struct plog, debt_link);
+	if (!list_is_empty(&s->describing.owing)) {
+		const struct plog *p = LIST_ENTRY(s->describing.owing.next, struct plog, debt_link);
 		int64_t at = CONTAINER_OF(p, struct plog_box, plog)->part->debt_since_ms +
 			     STORE_DEBT_AGE_MS - s->skew_ms;
 
 		/* A clock that jumped since the last tick must not put this off. */
 		at = MIN(at, s->mono_ms + STORE_CLOCK_JUMP_MS);
-		due = MIN(due, MAX(at, s->describe_due_ms));
+		due = MIN(due, MAX(at, s->describing.due_ms));
 	}
 	if (s->checkpoint.due_ms)
 		due = MIN(due, s->checkpoint.due_ms);
@@ -364,7 +349,7 @@ int64_t store_deadline(const struct store *s)
 
 		due = MIN(due, MAX(part->unsynced_ms, 0) + STORE_UNSYNCED_MS);
 	}
-	if (s->space_full || s->backlog.dirty_bytes > s->config.dirty_bytes_max)
-		due = MIN(due, s->space_due_ms);
-	return MIN(due, deletion_deadline(s));
+	if (s->reserve.is_full || s->backlog.dirty_bytes > s->config.dirty_bytes_max)
+		due = MIN(due, s->reserve.due_ms);
+	return MIN(due, deletion_deadline(&s->deletion));
 }

@@ -217,7 +217,7 @@ void ckpt_begin(struct checkpointing *c)
 	c->is_busy = true;
 	c->due_ms = 0;
 	c->req_file = c->file;
-	PART_FOREACH(part, &c->store->raising, raise_link)
+	PART_FOREACH(part, &c->store->retention.raising, raise_link)
 		if (part->raise == R_CKPT_WAIT)
 			part->raise = R_CKPT;
 }
@@ -237,12 +237,12 @@ void ckpt_on_disk(struct checkpointing *c)
 	if (c->req_file == c->file) {
 		c->sequence++;
 		ring_on_checkpoint(&c->store->journal, c->ring_start, c->ring_seed);
-		PART_FOREACH(part, &c->store->raising, raise_link)
+		PART_FOREACH(part, &c->store->retention.raising, raise_link)
 			if (part->raise == R_CKPT)
 				raise_step(c->store, part);
 	} else {
 		/* It went into a file that has been replaced meanwhile: once more. */
-		PART_FOREACH(part, &c->store->raising, raise_link)
+		PART_FOREACH(part, &c->store->retention.raising, raise_link)
 			if (part->raise == R_CKPT)
 				part->raise = R_CKPT_WAIT;
 		c->is_wanted = true;

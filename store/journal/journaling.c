@@ -198,7 +198,7 @@ static void part_go_by_journal(struct journaling *j, struct part *part)
 static void put_all(struct journaling *j)
 {
 	PRE(!j->pending_cnt && list_is_empty(&j->writing));
-	PART_FOREACH(part, &j->store->raising, raise_link) {
+	PART_FOREACH(part, &j->store->retention.raising, raise_link) {
 		if (part->raise != R_FORGET || journal_room(&j->ring, true) < journal_entry_len(0))
 			continue;
 		put_forget(j, part);
@@ -328,7 +328,7 @@ bool journal_on_disk(struct journaling *j)
 		kept_part(j->store, part);
 		fsync_answer(j->store, part);
 	}
-	PART_FOREACH(part, &j->store->raising, raise_link)
+	PART_FOREACH(part, &j->store->retention.raising, raise_link)
 		if (part->raise == R_FORGET_WRITE)
 			raise_step(j->store, part);
 	ring_step(j);

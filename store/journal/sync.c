@@ -101,7 +101,7 @@ static void sync_done(struct store *s, struct part *part)
 	part->closes_after_sync = false;
 	if (part->raise == R_SYNC)
 		part->raise = R_SEQUENCES;
-	sequences_job_on_synced(s, part);
+	sequences_job_on_synced(&s->sequences, part);
 }
 
 /* The broker's own logs are few, and must not wait for thousands of partitions. */

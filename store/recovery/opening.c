@@ -325,7 +325,7 @@ static int opening_take(struct store *s, struct opening *o)
 	p->cache_owned = false;
 	plog_keys_attach(p, &s->indexing.pool);
 	p->disk = s->disk;
-	p->debts = s->debt_mem ? &s->debts : NULL;
+	p->debts = s->describing.mem ? &s->describing.debts : NULL;
 	store_debts_give_back(&s->recovery, part);
 	part->plog = p;
 	o->box = NULL;

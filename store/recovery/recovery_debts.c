@@ -22,7 +22,7 @@ static int reserve_debts(struct store *s)
 	struct debt got[2];
 
 	for (int i = 0; i < (int)DEBT_SLOT_CNT; i++) {
-		uint8_t *slot = (uint8_t *)s->debt_mem + (size_t)i * DEBT_SLOT_LEN;
+		uint8_t *slot = (uint8_t *)s->describing.mem + (size_t)i * DEBT_SLOT_LEN;
 		struct part *part;
 		int err;
 
@@ -37,7 +37,7 @@ static int reserve_debts(struct store *s)
 			       (size_t)i * DEBT_SLOT_LEN);
 		if (!debt_load(slot, got))
 			continue;
-		s->debts.sequence = MAX(s->debts.sequence, got[0].sequence);
+		s->describing.debts.sequence = MAX(s->describing.debts.sequence, got[0].sequence);
 		part = store_part_find(s, got[0].topic_id, got[0].partition);
 		/* Even after a clean shutdown, a partition without an exact checkpoint entry needs
 		 * its slots. The last run may never have opened it after an earlier crash. */
@@ -48,8 +48,8 @@ static int reserve_debts(struct store *s)
 			return err;
 		s->recovery.debt_next[i] = (int16_t)part->debt_slot;
 		part->debt_slot = i;
-		s->debts.taken[i / 64] |= 1ULL << (i % 64);
-		s->debts.free_cnt--;
+		s->describing.debts.taken[i / 64] |= 1ULL << (i % 64);
+		s->describing.debts.free_cnt--;
 	}
 	return 0;
 }
@@ -70,8 +70,8 @@ int store_debts_get(struct store_recovery *r, const struct part *part, struct de
 	if (!v)
 		return -ENOMEM;
 	for (int i = part->debt_slot; i >= 0; i = r->debt_next[i]) {
-		unsigned n =
-			debt_load((uint8_t *)r->store->debt_mem + (size_t)i * DEBT_SLOT_LEN, got);
+		unsigned n = debt_load(
+			(uint8_t *)r->store->describing.mem + (size_t)i * DEBT_SLOT_LEN, got);
 
 		for (unsigned k = 0; k < n; k++)
 			if (got[k].partition == part->e.partition &&
@@ -87,7 +87,7 @@ int store_debts_get(struct store_recovery *r, const struct part *part, struct de
 void store_debts_give_back(struct store_recovery *r, struct part *part)
 {
 	for (int i = part->debt_slot; i >= 0; i = r->debt_next[i])
-		debt_give_back(&r->store->debts, i);
+		debt_give_back(&r->store->describing.debts, i);
 	part->debt_slot = -1;
 }
 
@@ -95,7 +95,7 @@ void store_debts_give_back(struct store_recovery *r, struct part *part)
 static int fill_debts(struct store *s)
 {
 	struct disk_stat st = { 0 };
-	int err = disk_fstat(s->disk, s->debt_fd, &st);
+	int err = disk_fstat(s->disk, s->describing.fd, &st);
 	size_t len = err ? 0 : DEBT_FILE_LEN - MIN(st.size, DEBT_FILE_LEN);
 	void *zeros;
 
@@ -108,11 +108,11 @@ static int fill_debts(struct store *s)
 		       "lost; recreating it",
 		       (unsigned long long)st.size);
 	zeros = calloc(1, len);
-	err = zeros ? disk_write(s->disk, s->debt_fd, zeros, len, st.size) : -ENOMEM;
+	err = zeros ? disk_write(s->disk, s->describing.fd, zeros, len, st.size) : -ENOMEM;
 	free(zeros);
 	/* Allocate the blocks now. A store to a mapped page without a block could kill the
 	 * process. */
-	return err ? err : disk_fsync(s->disk, s->debt_fd);
+	return err ? err : disk_fsync(s->disk, s->describing.fd);
 }
 
 /* Replaces the file with a copy that shares no blocks, if there is enough disk space. */
@@ -122,7 +122,7 @@ static int remake_debts(struct store *s)
 	int fd = -1, err = bytes ? 0 : -ENOMEM;
 
 	if (!err)
-		err = disk_read_full(s->disk, s->debt_fd, bytes, DEBT_FILE_LEN, 0);
+		err = disk_read_full(s->disk, s->describing.fd, bytes, DEBT_FILE_LEN, 0);
 	if (!err)
 		err = disk_open(s->disk, "debts.new", DISK_CREATE, &fd);
 	if (!err)
@@ -133,9 +133,9 @@ static int remake_debts(struct store *s)
 		err = disk_rename(s->disk, "debts.new", "debts");
 	free(bytes);
 	if (!err) {
-		int old = s->debt_fd;
+		int old = s->describing.fd;
 
-		s->debt_fd = fd;
+		s->describing.fd = fd;
 		return disk_close(s->disk, old);
 	}
 	if (fd >= 0 && (disk_close(s->disk, fd) || disk_unlink(s->disk, "debts.new")))
@@ -156,16 +156,16 @@ static int remake_debts(struct store *s)
  */
 int store_open_debts(struct store *s, struct store_open_report *rep)
 {
-	int err = disk_open(s->disk, "debts", DISK_CREATE, &s->debt_fd);
+	int err = disk_open(s->disk, "debts", DISK_CREATE, &s->describing.fd);
 
 	if (!err)
 		err = fill_debts(s);
-	if (!err && !disk_own(s->disk, s->debt_fd, 0))
+	if (!err && !disk_own(s->disk, s->describing.fd, 0))
 		err = remake_debts(s);
 	if (!err)
-		err = disk_map(s->disk, s->debt_fd, DEBT_FILE_LEN, &s->debt_mem);
+		err = disk_map(s->disk, s->describing.fd, DEBT_FILE_LEN, &s->describing.mem);
 	if (err) {
-		s->debt_mem = NULL;
+		s->describing.mem = NULL;
 		if (!disk_is_full(err) && !disk_is_no_file(err)) {
 			snprintf(rep->sentence, sizeof(rep->sentence),
 				 "cannot open the file debts, which is needed to recover recent "
@@ -177,6 +177,6 @@ int store_open_debts(struct store *s, struct store_open_report *rep)
 		       "not available; batch metadata will be written immediately for every line");
 		return 0;
 	}
-	debt_table_init(&s->debts, s->debt_mem);
+	debt_table_init(&s->describing.debts, s->describing.mem);
 	return reserve_debts(s);
 }

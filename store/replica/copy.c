@@ -43,9 +43,9 @@ bool store_prepare_import(struct store *s, struct plog *p)
 
 	if (!part->has_deferred_import)
 		return true;
-	sequences_job_cancel(s, part);
-	part->has_deferred_import =
-		part->syncing || !list_is_empty(&part->sync_link) || sequences_job_has(s, part);
+	sequences_job_cancel(&s->sequences, part);
+	part->has_deferred_import = part->syncing || !list_is_empty(&part->sync_link) ||
+				    sequences_job_has(&s->sequences, part);
 	s->cuts.has_waiters |= part->has_deferred_import;
 	return !part->has_deferred_import;
 }
@@ -57,7 +57,7 @@ static int import(struct store *s, struct plog *p, int64_t now_ms, const void *d
 	int err = s->failed ? -EIO : 0;
 
 	if (!err && !is_internal)
-		err = space_check_copy(s);
+		err = space_check_copy(&s->reserve);
 	if (!err && s->version < STORE_FORMAT_VERSION)
 		err = store_require_version(s, copy_directory_version(data, len));
 	if (!err)
@@ -102,7 +102,8 @@ int store_mark_copy(struct store *s, struct plog *p, struct copy_mark m, bool sy
 static bool is_quiet(const struct store *s, const struct part *part)
 {
 	return !part->syncing && part->fsync == F_IDLE && list_is_empty(&part->sync_link) &&
-	       part->raise == R_NONE && !sequences_job_has(s, part) && !s->allocation.is_running;
+	       part->raise == R_NONE && !sequences_job_has(&s->sequences, part) &&
+	       !s->allocation.is_running;
 }
 
 static bool is_journal_idle(struct store *s, void *unused)
@@ -190,8 +191,8 @@ static bool erase_debts(struct store *s, const struct part *part)
 {
 	bool found = false;
 
-	for (size_t at = 0; s->debt_mem && at < DEBT_FILE_LEN; at += DEBT_SLOT_LEN / 2) {
-		uint8_t *copy = (uint8_t *)s->debt_mem + at;
+	for (size_t at = 0; s->describing.mem && at < DEBT_FILE_LEN; at += DEBT_SLOT_LEN / 2) {
+		uint8_t *copy = (uint8_t *)s->describing.mem + at;
 
 		if (memcmp(copy + 16, part->e.topic_id, 16) != 0 ||
 		    le32_load(copy + 32) != part->e.partition)
@@ -208,7 +209,7 @@ static int forget_debts(struct store *s, const struct part *part)
 	int err = spooling_forget(&s->spooling, part->plog);
 
 	if (!err && erase_debts(s, part))
-		err = (s->debt_mem ? disk_fsync(s->disk, s->debt_fd) : 0)
+		err = (s->describing.mem ? disk_fsync(s->disk, s->describing.fd) : 0)
 			      ?: disk_sync_dir(s->disk, ".");
 	if (!err && s->cuts.submitted == s->cuts.synced)
 		s->cuts.submitted = s->cuts.synced = s->cuts.erased;
@@ -249,14 +250,14 @@ static int truncate_begin(struct store *s, struct part *part)
 	int err;
 
 	store_kick(s);
-	sequences_job_cancel(s, part);
+	sequences_job_cancel(&s->sequences, part);
 	err = store_wait(s, is_idle, part);
 	if (s->failed)
 		return -EIO;
 	/* Abort compaction. A later run handles the remaining segments. */
 	if (!err && s->clean.part == part) {
 		s->clean.is_ready = false;
-		err = clean_stop(s);
+		err = clean_stop(&s->clean);
 		if (err)
 			store_fail(s, err, "cleaning", part->plog->dir);
 	}
@@ -411,7 +412,7 @@ static int forget_segments(struct store *s, struct part *part)
 	int err;
 
 	store_kick(s);
-	sequences_job_cancel(s, part);
+	sequences_job_cancel(&s->sequences, part);
 	err = store_wait(s, is_idle, part);
 	if (err || s->failed)
 		return s->failed ? -EIO : err;
@@ -566,7 +567,7 @@ static int leave_journal(struct store *s, struct part *part)
 {
 	if (s->failed || part->cleaning || part->unmade || !list_is_empty(&s->sync.late))
 		return -EBUSY;
-	sequences_job_cancel(s, part);
+	sequences_job_cancel(&s->sequences, part);
 	if (!is_quiet(s, part))
 		return wait_for_disk(s);
 	if (!is_in_journal(s, part))
@@ -603,12 +604,13 @@ static int release_end(struct store *s, struct part *part, int64_t offset, struc
 		return -EBUSY;
 	if (!erase_debts(s, part))
 		return 0;
-	if (!s->debt_mem)
+	if (!s->describing.mem)
 		return -EBUSY;
 	if (s->cuts.submitted == s->cuts.synced) {
-		s->cuts.req = (struct disk_req){
-			.op = DISK_OP_SYNC_SEGMENT, .fd = s->debt_fd, .fd2 = s->debt_fd, .dir = "."
-		};
+		s->cuts.req = (struct disk_req){ .op = DISK_OP_SYNC_SEGMENT,
+						 .fd = s->describing.fd,
+						 .fd2 = s->describing.fd,
+						 .dir = "." };
 		if (store_submit(s, &s->cuts.req, s))
 			return -EBUSY;
 		s->cuts.submitted = s->cuts.erased;

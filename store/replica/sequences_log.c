@@ -323,7 +323,7 @@ int store_export_sequences(struct store *s, struct plog *p, int64_t from, int64_
 
 static bool has_no_job(struct store *s, void *part)
 {
-	return !sequences_job_has(s, part);
+	return !sequences_job_has(&s->sequences, part);
 }
 
 /* Waits until the background job can no longer overwrite the snapshot. */
@@ -333,7 +333,7 @@ static int take_snapshot_over(struct store *s, struct plog *p)
 
 	if (r)
 		return r;
-	sequences_job_cancel(s, store_part_of(p));
+	sequences_job_cancel(&s->sequences, store_part_of(p));
 	return store_wait(s, has_no_job, store_part_of(p));
 }
 
@@ -387,12 +387,13 @@ int store_import_sequences(struct store *s, struct plog *p, const void *data, si
 	if (r || (part->merged_tag == tag && !staged_needs_sync(p)))
 		return r;
 	/* The job would overwrite the snapshot. */
-	sequences_job_cancel(s, part);
+	sequences_job_cancel(&s->sequences, part);
 	if (staged_needs_sync(p))
 		r = -EINPROGRESS;
 	else if (!staged_is_ready(p, tag))
 		r = stage_merged(s, p, data, len, tag);
-	else if (sequences_job_has(s, part) || part->e.point.next_offset < p->next_offset)
+	else if (sequences_job_has(&s->sequences, part) ||
+		 part->e.point.next_offset < p->next_offset)
 		r = -EINPROGRESS;
 	else
 		r = commit_merged(part, tag);

@@ -103,7 +103,7 @@ static void test_an_fsync_describes_what_is_owed(void **state)
 	assert_int_equal(f->synced, 2);
 	assert_false(plog_owes(p));
 	assert_int_equal(meta_len(f), len + FORMAT_BATCH_LEN);
-	assert_int_equal(f->s->debts.free_cnt, DEBT_SLOT_CNT);
+	assert_int_equal(f->s->describing.debts.free_cnt, DEBT_SLOT_CNT);
 	check_lines(p, 1);
 }
 
@@ -133,7 +133,7 @@ static void test_a_kill_without_the_journal_loses_no_line(void **state)
 	empty_journal(f);
 	open_ok(f);
 	check_lines(plog_ok(f, 0, &PLOG), 6);
-	assert_int_equal(f->s->debts.free_cnt, DEBT_SLOT_CNT);
+	assert_int_equal(f->s->describing.debts.free_cnt, DEBT_SLOT_CNT);
 }
 
 /* It may fail, and then the next one knows of them. */
@@ -197,8 +197,8 @@ static void test_a_line_without_a_free_slot_is_described(void **state)
 	struct fixture *f = *state;
 	struct plog *p = begin(f);
 
-	while (f->s->debts.free_cnt)
-		assert_true(debt_take(&f->s->debts) >= 0);
+	while (f->s->describing.debts.free_cnt)
+		assert_true(debt_take(&f->s->describing.debts) >= 0);
 	append_late(f, p, "line 1\n");
 	assert_false(plog_owes(p));
 	check_lines(p, 1);
@@ -210,11 +210,11 @@ static void test_a_deleted_partition_gives_its_slot_back(void **state)
 	struct plog *p = begin(f);
 
 	append_late(f, p, "line 1\n");
-	assert_int_equal(f->s->debts.free_cnt, DEBT_SLOT_CNT - 1);
+	assert_int_equal(f->s->describing.debts.free_cnt, DEBT_SLOT_CNT - 1);
 	assert_int_equal(store_delete(f->s, "orders", ID, 0), 0);
 	for (unsigned i = 0; i < 5; i++)
 		tick(f, 100);
-	assert_int_equal(f->s->debts.free_cnt, DEBT_SLOT_CNT);
+	assert_int_equal(f->s->describing.debts.free_cnt, DEBT_SLOT_CNT);
 }
 
 int main(void)
