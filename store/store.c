@@ -2,7 +2,6 @@
 
 #include "lib/base/fund.h"
 #include "lib/base/log.h"
-#include "replication/driver.h"
 #include "store/store_impl.h"
 
 #include <stdio.h>
