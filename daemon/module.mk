@@ -176,7 +176,7 @@ daemon/process_SRC := covered.c gateway.c gateway_process.c io_threads.c listene
 	sent_files.c signals.c supervisor.c thin_mount.c wake_set.c
 daemon/process_USES := lib/quota lib/protocol lib/io daemon/bucket lib/net fusefs daemon \
 	shared/client replication/read/part_cursor.h shared/mirror shared/bridge \
-	raft/metalog/quorum.h
+	raft/metalog/quorum.h replication/driver.h
 daemon/process_CHECKS := service_stop relay_replays cluster_slow_disk data_made mixed \
 	service_stopped
 

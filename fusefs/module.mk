@@ -1,6 +1,8 @@
 # What every folder of the file layer may include.
 fusefs_BELOW := lib/record replication/part.h replication/append/partition.h \
-	replication/append/record_check.h replication/part_latency.h shared/backend shared/callers
+	replication/append/record_check.h replication/part_latency.h \
+	replication/replica/part_role.h shared/backend shared/callers \
+	replication/read/part_bytes.h replication/read/read_ctx.h
 
 # Requests, names, open files and parked requests.
 FOLDERS += fusefs

@@ -1,6 +1,6 @@
 #include "fusefs/kernel/splicer.h"
 
-#include "replication/part.h"
+#include "replication/read/part_bytes.h"
 
 #include <linux/fuse.h>
 #include <sys/uio.h>
