@@ -15,6 +15,7 @@
 #include "replication/append/partition.h"
 #include "replication/append/record_check.h"
 #include "replication/part_latency.h"
+#include "replication/replica/part_role.h"
 
 #include <errno.h>
 #include <sys/uio.h>

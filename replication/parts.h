@@ -167,5 +167,11 @@ int64_t parts_tier_tick(struct parts *all, int64_t mono_ms);
 void part_on_opened(struct parts *all, const struct store_event *ev);
 /* Handles a finished disk request whose owner is PART_OWNER. */
 void part_on_disk(struct parts *all, struct disk_req *req);
+/* Reads the high watermarks that the previous run has saved. */
+void part_kept_load(struct parts *all);
+/* The metadata log is committed and durable up to this entry. It is saved with the watermarks. */
+void part_kept_set_metadata(struct parts *all, uint64_t index, uint64_t term);
+/* The entry that the previous run saved. False: there is none. */
+bool part_kept_metadata(const struct parts *all, uint64_t *ret_index, uint64_t *ret_term);
 
 #endif

@@ -161,9 +161,10 @@ static void append_missing(struct audit_writer *w, struct be_partition *p)
 	const struct audit_outbox *o = &state_of(w)->outbox;
 	struct be_why why;
 	uint32_t idx = 0;
-	int r = p->replica ? 0 : part_open_now(READ_NOW, p, &why);
+	int r = part_is_replicated(p) ? 0 : part_open_now(READ_NOW, p, &why);
 
-	if (!r && p->replica && (!part_is_led(p) || part_view(p)->end != part_written(p)))
+	if (!r && part_is_replicated(p) &&
+	    (!part_is_led(p) || part_view(p)->end != part_written(p)))
 		return;
 	if (!r)
 		r = find_missing(w, p, &idx);
@@ -177,7 +178,7 @@ static void append_missing(struct audit_writer *w, struct be_partition *p)
 	w->epoch = part_epoch(p);
 	w->end = part_written(p);
 	w->end_seq = audit_outbox_seq(o, idx);
-	await(w, p->replica ? 0 : part_wait_internal(p, PART_STABLE, &w->done));
+	await(w, part_is_replicated(p) ? 0 : part_wait_internal(p, PART_STABLE, &w->done));
 }
 
 static bool has_enough_replicas(const struct audit_writer *w)
@@ -190,9 +191,9 @@ static bool has_enough_replicas(const struct audit_writer *w)
 
 static void trim_when_durable(struct audit_writer *w, struct be_partition *p)
 {
-	if (w->err || (p->replica && (!part_is_led(p) || part_epoch(p) != w->epoch)))
+	if (w->err || (part_is_replicated(p) && (!part_is_led(p) || part_epoch(p) != w->epoch)))
 		pause_after(w, w->err);
-	else if (!p->replica || (part_sync_copies(p, w->end) && has_enough_replicas(w)))
+	else if (!part_is_replicated(p) || (part_sync_copies(p, w->end) && has_enough_replicas(w)))
 		propose(w, &(struct metadata_cmd){
 				   .kind = METADATA_AUDIT,
 				   .audit = { .action = AUDIT_TRIM, .end_seq = w->end_seq } });

@@ -16,7 +16,6 @@
 #include "daemon/report/gateway_reports.h"
 #include "daemon/tiering/tiering.h"
 #include "fusefs/restart/relay.h"
-#include "replication/replica/part_replica.h"
 
 #include "lib/base/clock.h"
 #include "lib/base/hash.h"
@@ -24,7 +23,9 @@
 #include "replication/driver.h"
 #include "replication/keys/part_expiry.h"
 #include "replication/keys/part_keys.h"
+#include "replication/replica/part_inspect.h"
 #include "store/log/keys/key_index.h"
+#include "store/log/plog.h"
 #include "store/replica/copy.h"
 
 #include <errno.h>
@@ -281,7 +282,8 @@ static void on_risen(void *ctx, struct be_partition *p, bool is_late)
 		queues_on_risen(p);
 	if (p->topic->key_ttl_ms)
 		part_expiry_wake(p);
-	key_guard_on_index(b, p->log);
+	if (p->topic->has_key_index && part_log(p).has_misplaced_key)
+		key_guard_on_stray(b, p->topic->id, p->number);
 	part_keys_on_change(p);
 	kafka_on_change(p);
 	if (b->host.fs)
@@ -390,14 +392,17 @@ int broker_step(struct broker *b)
 				broker_note(b, ev.err, 0, "metrics", ev.sentence);
 			break;
 		case STORE_START_RAISED:
-			tiering_on_raised(b->host.tiering, ev.plog);
+			if (ev.plog)
+				tiering_on_raised(b->host.tiering, ev.plog->topic_id,
+						  ev.plog->partition);
 			break;
 		case STORE_CLOCK:
 			if (ev.err)
 				broker_note(b, ev.err, 0, "clock", ev.sentence);
 			break;
 		case STORE_KEYS_READY:
-			key_guard_on_index(b, ev.plog);
+			if (ev.plog && ev.plog->has_misplaced_key)
+				key_guard_on_stray(b, ev.plog->topic_id, ev.plog->partition);
 			parts_on_drained(b->host.parts);
 			break;
 		case STORE_DRAINED:
@@ -444,7 +449,7 @@ static bool open_some(struct broker *b)
 		p = t->parts[b->open_partition++];
 		if (p->is_elsewhere)
 			continue;
-		n += p->log || !part_open(READ_NOW, p, &why);
+		n += part_has_log(p) || !part_open(READ_NOW, p, &why);
 		if (host_mono_us() - began_us > OPEN_SLICE_US)
 			break;
 	}

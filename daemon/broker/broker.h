@@ -148,8 +148,8 @@ MUST_CHECK int broker_topic_create_with(struct broker *b, const char *name,
 void broker_topic_set_aside(struct broker *b, struct be_topic *t);
 
 /* key_guard.c */
-/* Handles STORE_KEYS_READY. Accepts NULL. */
-void key_guard_on_index(struct broker *b, const struct plog *log);
+/* The index of this partition has seen a key that belongs in another one. Harmless if repeated. */
+void key_guard_on_stray(struct broker *b, const uint8_t topic_id[16], uint32_t partition);
 void key_guard_tick(struct broker *b);
 
 /* broker_propose.c */

@@ -5,8 +5,7 @@
 #include "raft/metadata/access/users.h"
 #include "replication/read/part_cursor.h"
 #include "replication/replica/part_fitness.h"
-#include "replication/replica/part_replica.h"
-#include "store/log/segment.h"
+#include "replication/replica/part_inspect.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -107,39 +106,29 @@ static void check_quotas(const struct host *host, struct health *h)
 	}
 }
 
-static bool has_corrupt_segment(const struct plog *log)
-{
-	for (uint32_t i = 0; i < log->seg_cnt; i++)
-		if (log->segs[i]->damage || log->segs[i]->is_suspect)
-			return true;
-	return log->missing.len;
-}
-
 static void report_replica(const struct host *host, const struct be_partition *p,
 			   enum part_unfit unfit, struct health *h)
 {
 	char path[TOPIC_NAME_MAX + 64];
 	struct health_object object = { .path = path, .on = ACL_OBJECT(ACL_TOPIC, p->topic) };
+	const char *cause = part_unfit_cause(p, unfit);
 
 	snprintf(path, sizeof(path), "brokers/%u/topics/%s/%u", host->options->node, p->topic->name,
 		 p->number);
 	if (unfit == PART_DAMAGED)
 		health_report(h, HEALTH_RECORDS_CORRUPT, object, 0, "the replica is corrupt%s%s",
-			      *p->log->fault ? ": " : "", p->log->fault);
+			      *cause ? ": " : "", cause);
 	else
 		health_report(h, HEALTH_REPLICA_UNOPENED, object, 0, "the log cannot be opened%s%s",
-			      p->open_why ? ": " : "", p->open_why ?: "");
+			      *cause ? ": " : "", cause);
 }
 
 /* In a cluster, a replica is tended while it is unfit. */
 static void check_replicas(const struct host *host, struct health *h)
 {
-	LIST_FOREACH(pos, &host->parts->replicas_tended) {
-		const struct be_partition *p = LIST_ENTRY(pos, struct part_replica, tended)->part;
-
+	for (const struct be_partition *p = NULL; (p = parts_next_tended(host->parts, p));)
 		if (part_unfit(p) && !topic_is_gone(p->topic))
 			report_replica(host, p, part_unfit(p), h);
-	}
 }
 
 /* A single broker has no repairs that track its corrupt logs. */
@@ -152,7 +141,7 @@ static void check_logs(const struct host *host, struct health *h)
 		const struct be_topic *t = host->topics.v[i].what;
 
 		for (uint32_t k = 0; t && !topic_is_gone(t) && k < t->part_cnt; k++)
-			if (t->parts[k]->log && has_corrupt_segment(t->parts[k]->log))
+			if (part_has_corruption(t->parts[k]))
 				report_replica(host, t->parts[k], PART_DAMAGED, h);
 	}
 }
@@ -160,11 +149,11 @@ static void check_logs(const struct host *host, struct health *h)
 static void check_retention(const struct be_topic *t, struct health *h)
 {
 	for (uint32_t i = 0; !topic_is_gone(t) && t->retention_ms >= 0 && i < t->part_cnt; i++) {
-		const struct plog *log = t->parts[i]->log;
+		const struct part_log log = part_log(t->parts[i]);
 
-		if (log && log->future_end > log->start_offset)
-			health_report_future(h, HEALTH_OF(ACL_TOPIC, t), i, log->future_end,
-					     log->future_ts_ms);
+		if (log.future_end > log.start)
+			health_report_future(h, HEALTH_OF(ACL_TOPIC, t), i, log.future_end,
+					     log.future_ts_ms);
 	}
 }
 

@@ -10,7 +10,7 @@
 #include "daemon/registry/schemas.h"
 #include "daemon/tiering/tiering.h"
 #include "lib/record/json_text.h"
-#include "replication/replica/part_replica.h"
+#include "replication/replica/part_inspect.h"
 #include "shared/backend/backend_groups.h"
 #include "shared/backend/backend_lines.h"
 
@@ -60,7 +60,7 @@ static void put_nodes(struct buf *out, const char *label, const struct metadata_
 static bool knows_ends(struct be_partition *p)
 {
 	return part_end_is(p, END_KNOWN) &&
-	       (part_end_is(p, END_FRESH) || (p->log && part_view(p)->end));
+	       (part_end_is(p, END_FRESH) || (part_has_log(p) && part_view(p)->end));
 }
 
 /* Of a partition in a cluster; offsets and size are those that this broker knows. */
@@ -133,10 +133,7 @@ static int put_status(struct read_ctx *rc, struct broker *b, struct be_topic *t,
 		else
 			put_standalone(b, p, &size, out);
 		buf_put_str(out, instance);
-		if (p->log && p->log->config.compact && p->log->cleaned_offset >= 0)
-			buf_printf(out, " cleaned=%lld", (long long)p->log->cleaned_offset);
-		if (p->log && plog_damaged(p->log))
-			buf_printf(out, " damaged=%u", plog_damaged(p->log));
+		part_log_status(p, out);
 		if (part_state(p) != PART_ONLINE)
 			buf_printf(out, " state=%s", part_state_name(part_state(p)));
 		tiering_status(b->host.tiering, p, !is_placed || knows_ends(p), out);

@@ -77,14 +77,14 @@ static int commit(struct pending_erase *e, struct be_why *why)
 	if (p->topic->deleted)
 		return why_fail(why, -ENOENT, "the topic no longer exists");
 	if ((e->tombstone.is_provisional &&
-	     (!p->replica || !part_answer(p, e->tombstone.ticket, &e->tombstone))) ||
+	     (!part_is_replicated(p) || !part_answer(p, e->tombstone.ticket, &e->tombstone))) ||
 	    e->tombstone.offset < 0)
 		return why_fail(
 			why, -EHOSTUNREACH,
 			"the tombstone is stored, but its offset is unknown: repeat the erase");
 	e->key.end = e->tombstone.offset;
 	/* A leader accepts an append only from a broker that knows its epoch. */
-	e->key.epoch = p->replica ? part_leader_epoch(p) : part_epoch(p);
+	e->key.epoch = part_is_replicated(p) ? part_leader_epoch(p) : part_epoch(p);
 	cmd = command_of(e);
 	r = broker_propose(e->b, &cmd, &e->committed, why);
 	if (r == -EINPROGRESS)

@@ -18,7 +18,7 @@
 #include "lib/base/fund.h"
 #include "lib/base/log.h"
 #include "replication/keys/part_erase.h"
-#include "store/jobs/erase.h"
+#include "replication/keys/part_keys.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -77,18 +77,6 @@ static bool needs_cycle(struct host *host, const struct pending *at, uint64_t ma
 
 /* ---- The cycle ---- */
 
-static enum erase_result erase_replica(struct host *host, struct be_partition *p, uint64_t target)
-{
-	if (!p->erasures || !p->log)
-		return !p->erasures || p->is_elsewhere ? ERASE_DONE : ERASE_BLOCKED;
-	/* An import would undo the rewrite, and a rewrite would make the upload start over. */
-	if (p->must_resume ||
-	    (part_written(p) < p->erasures->keys.end && !part_end_is(p, END_COMPLETE)) ||
-	    (p->log->erased_index < target && tiering_is_replacing(host->tiering, p)))
-		return ERASE_BLOCKED;
-	return store_erase_keys(host->store, p->log, &p->erasures->keys, target);
-}
-
 static enum erasure_phase erase_logs(struct host *host, const struct key_erasure *e)
 {
 	const bool is_patient = host->timers.now_ms - e->since_ms < PATIENCE_MS;
@@ -99,7 +87,9 @@ static enum erasure_phase erase_logs(struct host *host, const struct key_erasure
 		bool is_done = needs_cycle(host, &at, e->target);
 
 		for (uint32_t i = 0, cnt = is_done ? at.t->part_cnt : 0; i < cnt; i++) {
-			const enum erase_result r = erase_replica(host, at.t->parts[i], e->target);
+			struct be_partition *p = at.t->parts[i];
+			const enum erase_result r = part_erase_keys(
+				p, e->target, tiering_is_replacing(host->tiering, p));
 
 			is_done &= r == ERASE_DONE;
 			is_waiting |= r == ERASE_RUNNING || (r == ERASE_BLOCKED && is_patient);
@@ -124,8 +114,8 @@ static bool are_internal_replicas_in_sync(struct host *host)
 
 		if (p->is_elsewhere)
 			continue;
-		if (!p->log || (mp && !(mp->in_sync & ~mp->marked &
-					metadata_replica(mp, host->options->node))))
+		if (!part_has_log(p) || (mp && !(mp->in_sync & ~mp->marked &
+						 metadata_replica(mp, host->options->node))))
 			return false;
 	}
 	return true;
@@ -137,7 +127,7 @@ static bool are_internal_logs_erased(struct host *host)
 	bool is_all = true;
 
 	for (uint32_t i = 0; (p = erasure_log_at(host, i)); i++)
-		is_all &= !p->log || store_log_is_erased(host->store, p->log);
+		is_all &= part_log_is_erased(p);
 	return is_all;
 }
 
@@ -369,14 +359,15 @@ void key_erasure_status(struct broker *b, const struct be_partition *p, struct b
 	const struct metadata *md = host_metadata(&b->host);
 	const struct metadata_topic *mt = metadata_find_topic_id(md, p->topic->id);
 	const struct metadata_broker *broker;
+	const struct erased_keys *keys = part_erasures(p);
 	unsigned cnt = 0;
 
-	if (!p->erasures || !mt)
+	if (!keys || !mt)
 		return;
-	buf_printf(out, " erasing=%u erasing_on=", p->erasures->keys.cnt);
+	buf_printf(out, " erasing=%u erasing_on=", keys->cnt);
 	for (uint32_t i = 0; (broker = metadata_broker_at(md, i)); i++)
 		if ((b->host.cluster || broker->node == b->host.options->node) &&
-		    metadata_erasure_awaits(md, mt, broker, p->erasures->keys.index))
+		    metadata_erasure_awaits(md, mt, broker, keys->index))
 			buf_printf(out, "%s%u", cnt++ ? "," : "", broker->node);
 	if (!cnt)
 		buf_put_str(out, "store");

@@ -17,12 +17,11 @@
 
 #define RETRY_MS 1000
 
-void key_guard_on_index(struct broker *b, const struct plog *log)
+void key_guard_on_stray(struct broker *b, const uint8_t topic_id[16], uint32_t partition)
 {
 	char path[TOPIC_NAME_MAX + 16], message[SENTENCE_MAX];
-	struct be_topic *t;
+	struct be_topic *t = host_stored_topic(&b->host, topic_id);
 
-	t = log && log->has_misplaced_key ? host_stored_topic(&b->host, log->topic_id) : NULL;
 	if (!t || !t->has_key_index || t->has_stray_key)
 		return;
 	t->has_stray_key = true;
@@ -30,7 +29,7 @@ void key_guard_on_index(struct broker *b, const struct plog *log)
 	snprintf(message, sizeof(message),
 		 "setting key.index=false: partition %u has a key that belongs in another "
 		 "partition, from a write that began before the index was turned on",
-		 log->partition);
+		 partition);
 	LOG_AT(LOG_WARN, path, -EINVAL, "%s", message);
 	broker_note(b, -EINVAL, 0, path, message);
 	b->key_guard_ms = 1;

@@ -9,6 +9,7 @@
 #include "daemon/broker/scrape.h"
 #include "daemon/tiering/tiering.h"
 #include "lib/base/metrics.h"
+#include "replication/replica/part_inspect.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -89,9 +90,9 @@ static void sample_topic(struct scrape *s, struct be_topic *t)
 		v[BYTES_IN] += p->bytes_in;
 		v[RECORDS_OUT] += p->records_out;
 		v[BYTES_OUT] += p->bytes_out;
-		if (p->log && !plog_describe(p->log)) {
-			v[RETAINED] += plog_bytes(p->log);
-			v[SEGMENTS] += p->log->seg_cnt;
+		if (part_has_log(p) && !part_describe(p)) {
+			v[RETAINED] += part_log_bytes(p);
+			v[SEGMENTS] += part_log(p).segment_cnt;
 		}
 	}
 	sample.is_tiered = tiering_topic_values(s->broker->host.tiering, t, v + METRIC_CNT);

@@ -4,7 +4,6 @@
  * the effects on partitions (raft/metadata/metadata_replica.c).
  */
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/replica/part_replica.h"
 
 #include "lib/base/log.h"
 #include "lib/base/name.h"
@@ -166,32 +165,29 @@ void lead_on_claim(struct cluster *c, struct be_partition *p, uint32_t node,
 	const struct metadata_partition *mp =
 		mt && mt->partitions ? &mt->partitions[p->number] : NULL;
 	struct metadata_cmd cmd = { .kind = METADATA_LEAD, .partition = p->number };
-	struct part_replica *pr;
+	struct claims *all;
 
-	if (!c->leads || !mp || mp->leader || !p->replica || part_wake(p))
+	if (!c->leads || !mp || mp->leader)
 		return;
-	pr = p->replica;
-	if (!pr->claims)
-		pr->claims = calloc(1, sizeof(*pr->claims));
-	if (!pr->claims)
+	all = part_claims(p, sizeof(*all));
+	if (!all)
 		return;
-	if (pr->claims->epoch != mp->epoch || !pr->claims->since_ms)
-		*pr->claims = (struct claims){ .epoch = mp->epoch, .since_ms = c->mono_ms };
+	if (all->epoch != mp->epoch || !all->since_ms)
+		*all = (struct claims){ .epoch = mp->epoch, .since_ms = c->mono_ms };
 	for (unsigned i = 0; i < mp->replica_cnt; i++) {
 		if (mp->replicas[i] != node)
 			continue;
-		pr->claims->v[i] = *claim;
-		pr->claims->node[i] = node;
+		all->v[i] = *claim;
+		all->node[i] = node;
 	}
 	if (quorum_unapplied_cnt(c->host->meta) >= ELECTIONS_MAX)
 		return;
-	cmd.node = choose_leader(c, mt, p->number, pr->claims);
+	cmd.node = choose_leader(c, mt, p->number, all);
 	if (!cmd.node)
 		return;
 	memcpy(cmd.topic_id, p->topic->id, 16);
 	cmd.version = mp->version;
-	free(pr->claims);
-	pr->claims = NULL;
+	part_drop_claims(p);
 	/* If the proposal is lost, the replicas report again. */
 	if (host_propose(c->host, &cmd, NULL, NULL) != -EINPROGRESS)
 		return;

@@ -8,7 +8,7 @@
  */
 #include "daemon/cluster/cluster_fitness.h"
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/replica/part_replica.h"
+#include "replication/replica/part_inspect.h"
 
 #include "lib/base/log.h"
 #include "lib/base/metrics.h"
@@ -138,71 +138,54 @@ void fitness_on_message(struct cluster *c, struct peer *p, const struct wire_mes
 
 /* ---- The local replicas ---- */
 
-static void announce(struct cluster *c, struct part_replica *pr, enum part_unfit reason)
+static void announce(struct cluster *c, const struct be_partition *p, enum part_unfit reason)
 {
-	const struct be_partition *p = pr->part;
+	const char *cause = part_unfit_cause(p, reason);
 	char path[TOPIC_NAME_MAX + 32], text[512];
 
-	pr->announced = (uint8_t)reason;
 	snprintf(path, sizeof(path), "topics/%s/%u", p->topic->name, p->number);
 	if (!reason) {
 		LOG_AT(LOG_INFO, path, 0, "the local replica is fit to lead again");
 		return;
 	}
-	if (reason == PART_DAMAGED)
-		snprintf(text, sizeof(text),
-			 "the local replica is unfit to lead until its corruption is repaired%s%s",
-			 *p->log->fault ? ": " : "", p->log->fault);
-	else
-		snprintf(text, sizeof(text),
-			 "the local replica is unfit to lead until its log can be opened%s%s",
-			 p->open_why ? ": " : "", p->open_why ? p->open_why : "");
+	snprintf(text, sizeof(text), "the local replica is unfit to lead until its %s%s%s",
+		 reason == PART_DAMAGED ? "corruption is repaired" : "log can be opened",
+		 *cause ? ": " : "", cause);
 	LOG_AT(LOG_WARN, path, 0, "%s", text);
 	c->host->ops->note(c->host, -EIO, 0, path, text);
 }
 
 /* Writers need not wait replica.lag.time.max.ms for a follower that cannot make progress. */
-static void check_followers(const struct cluster *c, struct part_replica *pr)
+static void check_followers(const struct cluster *c, struct be_partition *p)
 {
-	for (unsigned i = 0; c->has_unfit && replica_leads(&pr->r) && i < pr->r.set.cnt; i++) {
-		uint32_t node = pr->r.set.v[i].node;
-		enum part_unfit reason =
-			cluster_unfit(c, node, pr->part->topic->id, pr->part->number);
+	const struct replica *r = c->has_unfit ? part_leader_state(p) : NULL;
+
+	for (unsigned i = 0; r && i < r->set.cnt; i++) {
+		uint32_t node = r->set.v[i].node;
+		enum part_unfit reason = cluster_unfit(c, node, p->topic->id, p->number);
 
 		if (reason == PART_UNOPENED || reason == PART_STALLED)
-			replica_on_stuck(&pr->r, node);
+			part_on_stuck_follower(p, node);
 	}
 }
 
-/* An idle replica is looked at only now and then, so look now if corruption has been found. */
-static void tend_damaged(struct cluster *c)
+static void collect(struct cluster *c, struct fitness *ret)
 {
 	struct store_stats st;
 
+	/* An idle replica is checked only now and then, so check now if corruption was found. */
 	store_stats(c->store, &st);
-	if (st.damaged == c->damage_cnt)
-		return;
+	if (st.damaged != c->damage_cnt)
+		parts_tend_unfit(c->host->parts);
 	c->damage_cnt = st.damaged;
-	LIST_FOREACH(pos, &c->host->parts->hosted) {
-		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, hosted);
+	for (struct be_partition *p = NULL; (p = parts_next_tended(c->host->parts, p));) {
+		struct wire_partition part = { .partition = p->number };
+		enum part_unfit reason = part_unfit(p);
 
-		if (part_unfit(pr->part))
-			part_replica_tend(pr);
-	}
-}
-
-/* A replica is tended while it is unfit, and until that change has been announced. */
-static void collect(struct cluster *c, struct fitness *ret)
-{
-	LIST_FOREACH(pos, &c->host->parts->replicas_tended) {
-		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, tended);
-		struct wire_partition part = { .partition = pr->part->number };
-		enum part_unfit reason = part_unfit(pr->part);
-
-		if (reason != pr->announced)
-			announce(c, pr, reason);
-		check_followers(c, pr);
-		memcpy(part.topic_id, pr->part->topic->id, 16);
+		if (part_announce_fitness(p, reason))
+			announce(c, p, reason);
+		check_followers(c, p);
+		memcpy(part.topic_id, p->topic->id, 16);
 		if (reason)
 			add(ret, &part, reason);
 	}
@@ -229,7 +212,6 @@ void fitness_step(struct cluster *c)
 	if (c->fitness_cnt == c->host->parts->tended_cnt)
 		return;
 	c->fitness_cnt = c->host->parts->tended_cnt;
-	tend_damaged(c);
 	collect(c, &own);
 	if (replace(c, &c->fitness, &own) ||
 	    (!is_empty(&c->fitness) && c->mono_ms - c->unfit_sent_ms >= REPEAT_MS))
@@ -266,11 +248,7 @@ void fitness_metrics(const struct cluster *c, struct buf *out)
 {
 	unsigned cnts[PART_STALLED + 1] = { 0 };
 
-	LIST_FOREACH(pos, &c->host->parts->hosted) {
-		const struct be_partition *p = LIST_ENTRY(pos, struct part_replica, hosted)->part;
-
-		cnts[store_is_stalled(c->store) ? PART_STALLED : part_unfit(p)]++;
-	}
+	parts_count_unfit(c->host->parts, cnts);
 	metrics_family(out, "topicfs_unfit_replicas", "gauge", "",
 		       "Local replicas that are unfit to lead, by reason.");
 	for (enum part_unfit reason = PART_DAMAGED; reason <= PART_STALLED; reason++)

@@ -6,7 +6,7 @@
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/cluster/cluster_stop.h"
 #include "lib/base/cert_list.h"
-#include "replication/replica/part_replica.h"
+#include "replication/replica/part_inspect.h"
 
 #include <stdio.h>
 
@@ -195,10 +195,10 @@ static void check_partition(const struct metadata_topic *mt, const struct be_top
 	sound_cnt = (unsigned)__builtin_popcount(sound);
 	/* The ISR does not shrink below the minimum, so only the leader knows a late follower. */
 	if (sound_cnt == min_cnt && mp->leader == t->all->self) {
-		const struct part_replica *pr = t->parts[number]->replica;
+		const struct replica *r = part_leader_state(t->parts[number]);
 
-		if (pr && replica_leads(&pr->r))
-			sound_cnt = replica_sound_cnt(&pr->r);
+		if (r)
+			sound_cnt = replica_sound_cnt(r);
 	}
 	if (!(leads & ~is_down))
 		add(&ret[OFFLINE], mp, number, mp->in_sync & is_down ?: mp->in_sync);
@@ -352,7 +352,8 @@ void cluster_health(struct cluster *c, const struct health_nodes *unheard,
 		report_topic(md, mt, t, &absent, h);
 		for (uint32_t k = 0; k < MIN(mt->partition_cnt, t->part_cnt); k++)
 			if (mt->partitions[k].leaving && part_is_led(t->parts[k]))
-				count_move(c, &mt->partitions[k], &t->parts[k]->replica->r, moves);
+				count_move(c, &mt->partitions[k], part_leader_state(t->parts[k]),
+					   moves);
 	}
 	check_moves(c, moves, h);
 	check_stop(c, &absent, h);

@@ -5,7 +5,7 @@
 #include "daemon/cluster/cluster_delays.h"
 #include "daemon/cluster/cluster_impl.h"
 #include "daemon/config/version.h"
-#include "replication/replica/part_replica.h"
+#include "replication/replica/part_inspect.h"
 
 #include "lib/base/metrics.h"
 
@@ -16,14 +16,14 @@ struct partition_counts {
 
 static void count_partition(const struct be_partition *p, struct partition_counts *counts)
 {
-	const struct replica *r = p->replica ? &p->replica->r : NULL;
+	const struct replica *r = part_leader_state(p);
 	unsigned in_sync;
 
-	if (!r)
+	if (!part_is_replicated(p))
 		return;
 	counts->offline += part_state(p) == PART_OFFLINE;
-	counts->opening += p->opening != NULL;
-	if (!replica_leads(r))
+	counts->opening += part_log(p).is_opening;
+	if (!r)
 		return;
 	in_sync = replica_sound_cnt(r);
 	counts->led++;

@@ -1,11 +1,11 @@
 /*
- * Connects replicated partitions (part_replica.c) to the cluster. Passes them their metadata, and
+ * Connects replicated partitions to the cluster. Passes them their metadata, and
  * sends and dispatches their messages.
  */
 #include "daemon/cluster/cluster_delays.h"
 #include "daemon/cluster/cluster_impl.h"
 #include "replication/keys/part_erase.h"
-#include "replication/replica/part_replica.h"
+#include "replication/replica/part_inspect.h"
 
 #include "lib/base/log.h"
 #include "replication/driver.h"
@@ -180,8 +180,8 @@ static void send_repair_response(void *ctx, struct be_partition *p, uint32_t nod
 static void measure_move(const struct be_partition *p, const struct metadata_partition *mp,
 			 struct wire_move *ret)
 {
-	const struct replica *r = &p->replica->r;
-	uint64_t size = p->log->end_pos - p->log->start_pos, missing = 0;
+	const struct replica *r = part_leader_state(p);
+	uint64_t size = part_log(p).end_pos - part_log(p).start_pos, missing = 0;
 	uint64_t all = size * (unsigned)__builtin_popcount(mp->leaving);
 	int64_t cnt = MAX(r->end - r->start, 1);
 

@@ -8,7 +8,6 @@
  * compaction and the removal of unknown partitions are suspended, because the metadata may be old.
  */
 #include "daemon/cluster/cluster_impl.h"
-#include "replication/replica/part_replica.h"
 
 #include "lib/base/log.h"
 

@@ -25,7 +25,7 @@ daemon/coordinators/groups_SRC := coordinator.c coordinator_access.c coordinator
 daemon/coordinators/groups_USES := daemon/coordinators/commit lib/record daemon/coordinators/core \
 	raft/metadata replication/part.h replication/read/part_cursor.h \
 	replication/append/part_import.h replication/append/record_check.h daemon/core \
-	lib/protocol shared/backend shared/callers
+	lib/protocol shared/backend shared/callers replication/replica/part_inspect.h
 daemon/coordinators/groups_CHECKS := commit_rules sweep_groups damage_groups resumed_members \
 	group_users kafka_commit_order members acl_copies cluster group_access group_grown \
 	group_join group_letters group_letters_refused group_reset group_seek_many group_streams \

@@ -18,6 +18,7 @@
 #include "lib/quota/memory.h"
 #include "raft/metalog/metalog.h"
 #include "replication/part.h"
+#include "replication/replica/part_role.h"
 #include "shared/backend/backend_access.h"
 #include "shared/backend/backend_topics.h"
 #include "shared/callers/session_process.h"

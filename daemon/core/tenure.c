@@ -122,12 +122,12 @@ void tenure_step(struct tenure *t)
 
 bool tenure_may_write(const struct be_partition *log)
 {
-	return !log->replica || part_is_led(log);
+	return part_is_leader(log);
 }
 
 bool tenure_needs_proof(const struct be_partition *log)
 {
-	return log->replica;
+	return part_is_replicated(log);
 }
 
 int tenure_open_log(struct host *host, const char *topic, uint32_t partition,

@@ -60,7 +60,7 @@ static int32_t preferred_replica(struct pass *x, const struct be_partition *p)
 	const struct metadata_partition *mp;
 	const struct metadata_topic *mt;
 
-	if (!x->fetch->rack || !p->replica || !part_is_led(p) ||
+	if (!x->fetch->rack || !part_is_replicated(p) || !part_is_led(p) ||
 	    !strcmp(x->fetch->rack, host->options->rack))
 		return -1;
 	mt = metadata_find_topic_id(host_metadata(host), p->topic->id);
@@ -125,7 +125,7 @@ static int check_past_end(struct pass *x, struct fetch_entry *e)
 	struct be_why why;
 	int err = 0;
 
-	if (!p->replica)
+	if (!part_is_replicated(p))
 		return ERROR_OFFSET_OUT_OF_RANGE;
 	/* The high watermark is about to get there. */
 	if (e->offset <= part_known_end(p) || (!p->far && e->offset <= part_written(p)))

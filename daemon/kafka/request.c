@@ -471,7 +471,7 @@ bool request_is_cut_off(struct request *r, const struct be_partition *p)
 
 int32_t request_leader_epoch(const struct request *r, const struct be_partition *p)
 {
-	return p->replica ? part_leader_epoch(p) : parts_epoch(r->host->parts);
+	return part_is_replicated(p) ? part_leader_epoch(p) : parts_epoch(r->host->parts);
 }
 
 /* ---- Errors ---- */

@@ -305,7 +305,7 @@ static int find_idempotent(struct request *r, int32_t number, unsigned *scan_cnt
 	err = request_open(r, p, &why);
 	if (err)
 		return err == -EAGAIN ? err : request_error(err);
-	if (!p->has_sequences && (*scan_cnt)++ >= SCANS_MAX)
+	if (!part_log(p).knows_senders && (*scan_cnt)++ >= SCANS_MAX)
 		return -EAGAIN;
 	if (job->scanned != t->serial)
 		part_scan_fini(&job->scan);

@@ -36,7 +36,7 @@ static int compare(struct pull *p, const struct mirror_demotion *d)
 	if (r)
 		return r;
 	if (d->copied_end > start &&
-	    (d->copied_epoch < 0 || (epoch != d->copied_epoch && p->part->replica)))
+	    (d->copied_epoch < 0 || (epoch != d->copied_epoch && part_is_replicated(p->part))))
 		pull_stop(p, STATUS_DIVERGED,
 			  "the records that both clusters share cannot be determined, and nothing "
 			  "was saved: " CHOICE);
@@ -69,7 +69,7 @@ static int cut(struct pull *p, const struct metadata_mirror *m, const struct mir
 		return r == -EPERM ? 0 : r;
 	/* A new epoch tells followers, consumers and other mirrors that the log has changed. */
 	if (epoch <= MAX(p->cut_epoch, d->sealed_epoch)) {
-		p->link->pulls.wants_term = !p->part->replica;
+		p->link->pulls.wants_term = !part_is_replicated(p->part);
 		pull_mark_until_applied(p, (struct mirror_mark){ .kind = MARK_RENEW });
 		return 0;
 	}

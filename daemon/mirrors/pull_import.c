@@ -77,13 +77,13 @@ static int decode(struct mirrors *all, const struct mirror_message *m, struct co
  */
 static bool may_miss_tombstones(const struct pull *p)
 {
-	const struct plog *log = p->part->log;
+	const struct plog_config *config = p->part->topic->log_config;
 	const struct metadata_mirror *m = pull_metadata(p)->mirror;
 	int64_t complete_ms = MAX(pull_complete_ms(p), m->synced_ms);
 
-	return log->config.compact &&
-	       m->partitions[p->part->number].gap_offset != log->next_offset &&
-	       p->link->all->host->now_ms - complete_ms > log->config.delete_retention_ms;
+	return config->compact &&
+	       m->partitions[p->part->number].gap_offset != part_written(p->part) &&
+	       p->link->all->host->now_ms - complete_ms > config->delete_retention_ms;
 }
 
 static int decompress(struct expansion *x, const struct part_import *what)

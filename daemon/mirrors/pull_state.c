@@ -3,7 +3,7 @@
 
 #include "daemon/tiering/tiering.h"
 #include "replication/append/part_import.h"
-#include "replication/replica/part_replica.h"
+#include "replication/replica/part_inspect.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@
 
 bool pull_leads(const struct pull *p)
 {
-	return p->part->is_open && p->part->log && (!p->part->replica || part_is_led(p->part));
+	return p->part->is_open && part_has_log(p->part) && part_is_leader(p->part);
 }
 
 int64_t pull_synced_end(struct pull *p, bool asks)
@@ -26,17 +26,12 @@ int64_t pull_synced_end(struct pull *p, bool asks)
 
 	if (!part_save_start(part))
 		return -1;
-	if (part->replica) {
-		if (asks)
-			part_sync_copies(part, end);
-		return MIN(part->replica->r.synced, end);
-	}
-	/* The log start of an empty log is durable now. */
-	if (part->log->start_offset == end)
-		return end;
-	if (asks && p->sync_end < end && part_wait_internal(part, PART_STABLE, NULL) != -ENOMEM)
+	if (asks && part_is_replicated(part))
+		part_sync_copies(part, end);
+	else if (asks && part_log(part).start != end && p->sync_end < end &&
+		 part_wait_internal(part, PART_STABLE, NULL) != -ENOMEM)
 		p->sync_end = end;
-	return part->log->synced.next_offset;
+	return part_import_synced_end(part);
 }
 
 void pull_update_times(struct pull *p)
@@ -44,7 +39,7 @@ void pull_update_times(struct pull *p)
 	const struct source_node *nodes = (const void *)p->link->pulls.nodes.data;
 	int64_t end = part_written(p->part);
 
-	if (p->part->log && !p->part->log->end_pos)
+	if (part_has_log(p->part) && !part_log(p->part).end_pos)
 		p->empty_ms = p->link->all->host->now_ms;
 	if (p->sample_ms && end >= p->sample_end) {
 		p->caught_up_ms = MAX(p->caught_up_ms, p->sample_ms);

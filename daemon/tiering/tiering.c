@@ -2,7 +2,7 @@
 #include "daemon/tiering/tiering_backup.h"
 
 #include "lib/base/fund.h"
-#include "replication/tier/part_tier_log.h"
+#include "replication/driver.h"
 #include "store/tier/cache.h"
 
 #include <stdlib.h>
@@ -42,7 +42,7 @@ static struct tier_part *find_part(struct tiering *all, struct be_partition *p, 
 	all->part_cnt++;
 	tp = fund_calloc(1, sizeof(*tp));
 	tp->part = p;
-	tp->is_overdue = !p->log || p->log->next_offset > tier_remote(all, p)->extent.end;
+	tp->is_overdue = !part_has_log(p) || part_written(p) > tier_remote(all, p)->extent.end;
 	list_init(&tp->queued);
 	list_put(&all->checks, &tp->check.link);
 	tt->parts[p->number] = tp;
@@ -51,7 +51,7 @@ static struct tier_part *find_part(struct tiering *all, struct be_partition *p, 
 
 static struct tier_part *part_of(struct tiering *all, struct be_partition *p)
 {
-	return find_part(all, p, p->log);
+	return find_part(all, p, part_has_log(p));
 }
 
 void tier_add_unopened(struct tiering *all)
@@ -95,9 +95,9 @@ void tiering_on_trim(struct tiering *all, struct be_partition *p, int64_t offset
 {
 	struct tier_part *tp = part_of(all, p);
 
-	if (!tp || !p->log)
+	if (!tp || !part_has_log(p))
 		return;
-	tp->trim_to = MAX(tp->trim_to, MIN(offset, tier_committed_end(p)));
+	tp->trim_to = MAX(tp->trim_to, MIN(offset, part_committed_end(p)));
 	/* A job that waits for the store must not delay the request. */
 	if (tp->job && tp->job->is_requesting && tp->job->kind != &job_resume &&
 	    tp->trim_to > tier_remote(all, p)->extent.start)
@@ -109,7 +109,7 @@ bool tiering_replace(struct tiering *all, struct be_partition *p, uint64_t index
 {
 	struct tier_part *tp = part_of(all, p);
 
-	if (!tp || !p->log || p->must_resume || !tier_is_leader(p))
+	if (!tp || !part_has_log(p) || part_must_resume(p) || !part_is_leader(p))
 		return false;
 	if (tp->replaced_index >= index ||
 	    (!tp->job && !tier_extent_has_manifest(&tier_remote(all, p)->extent)))
@@ -127,12 +127,12 @@ bool tiering_is_replacing(struct tiering *all, struct be_partition *p)
 	return tp && tp->job && tp->job->kind == &job_replace;
 }
 
-void tiering_on_raised(struct tiering *all, const struct plog *log)
+void tiering_on_raised(struct tiering *all, const uint8_t topic_id[16], uint32_t partition)
 {
-	struct be_topic *t = log ? host_stored_topic(all->host, log->topic_id) : NULL;
+	struct be_topic *t = host_stored_topic(all->host, topic_id);
 
-	if (t && log->partition < t->part_cnt)
-		tiering_on_change(all, t->parts[log->partition]);
+	if (t && partition < t->part_cnt)
+		tiering_on_change(all, t->parts[partition]);
 }
 
 static void on_role(void *host, struct be_partition *p)
@@ -274,8 +274,8 @@ static void repair_all(struct tiering *all)
 	LIST_FOREACH(pos, &all->checks) {
 		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
 
-		if (tp->part->is_elsewhere ||
-		    (tp->part->replica && part_leader(tp->part) != all->host->options->node))
+		if (tp->part->is_elsewhere || (part_is_replicated(tp->part) &&
+					       part_leader(tp->part) != all->host->options->node))
 			continue;
 		tp->check.offset = 0;
 		tp->check.pass_ms = host_round_ms(all->host) + tier_pass_ms(all);

@@ -12,6 +12,8 @@
 #include "daemon/core/host.h"
 #include "lib/base/metrics.h"
 
+struct part_events;
+
 #define TIERING_OWNER 4U /* disk_req.owner */
 
 struct tiering;
@@ -48,7 +50,7 @@ void tiering_on_applied(struct tiering *all, const struct metadata_result *res);
 /* The partition's log was opened, or its leader has changed. */
 void tiering_on_change(struct tiering *all, struct be_partition *p);
 /* The store has raised the start of a log, which may have been deleted since. */
-void tiering_on_raised(struct tiering *all, const struct plog *log);
+void tiering_on_raised(struct tiering *all, const uint8_t topic_id[16], uint32_t partition);
 /* The high watermark has risen. */
 void tiering_on_risen(struct tiering *all, struct be_partition *p);
 /* This broker leads the partition, and is asked to delete the records before this offset. */

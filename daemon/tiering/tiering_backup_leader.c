@@ -27,8 +27,8 @@ static enum outcome advance(struct tiering *all, struct tier_part *tp)
 	struct be_partition *p = tp->part;
 	struct be_why why;
 
-	if (!all->host->bucket || (!p->log && part_open(READ_NOW, p, &why)) || !p->log ||
-	    !tier_is_leader(p) || p->must_resume)
+	if (!all->host->bucket || (!part_has_log(p) && part_open(READ_NOW, p, &why)) ||
+	    !part_has_log(p) || !part_is_leader(p) || part_must_resume(p))
 		return PENDING;
 	if (tp->backup.round != all->leading.round)
 		choose_end(all, tp);

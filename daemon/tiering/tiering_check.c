@@ -140,7 +140,7 @@ static bool has_unchecked(struct tiering *all, struct tier_part *tp)
 {
 	const struct tier_extent *e = part_remote(tp->part);
 
-	if (!tp->part->log || !tier_is_leader(tp->part) || e->start == e->end)
+	if (!part_has_log(tp->part) || !part_is_leader(tp->part) || e->start == e->end)
 		return false;
 	if (!tp->check.pass_ms) {
 		uint64_t random = hash_xxh3(&all->host->now_ms, sizeof(all->host->now_ms));

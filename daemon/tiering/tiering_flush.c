@@ -7,7 +7,6 @@
 #include "daemon/tiering/tiering_impl.h"
 
 #include "daemon/coordinators/producers/producers.h"
-#include "replication/tier/part_tier_log.h"
 #include "store/tier/signs.h"
 
 #define POLL_MS 5
@@ -17,7 +16,7 @@
 static bool is_behind(const struct tier_part *tp)
 {
 	const struct be_partition *p = tp->part;
-	int64_t end = MIN(tp->awaited_to, p->log ? tier_committed_end(p) : INT64_MAX);
+	int64_t end = MIN(tp->awaited_to, part_has_log(p) ? part_committed_end(p) : INT64_MAX);
 
 	return !p->is_elsewhere && p->topic->tiering->uploads && part_remote(p)->end < end;
 }
@@ -26,9 +25,9 @@ static bool can_upload(const struct tiering *all, const struct tier_part *tp)
 {
 	const struct be_partition *p = tp->part;
 
-	if (p->open_err || (tier_is_leader(p) && tp->is_reported))
+	if (part_log(p).has_failed || (part_is_leader(p) && tp->is_reported))
 		return false;
-	return !p->replica || (part_leader(p) && !part_is_below_min_insync(p));
+	return !part_is_replicated(p) || (part_leader(p) && !part_is_below_min_insync(p));
 }
 
 static unsigned count_behind(const struct tiering *all, bool only_uploading)
@@ -209,8 +208,8 @@ static void finish(struct tiering *all, const char *why)
 /* Soon after a crash, the end is unknown until the log has been opened in the background. */
 static int64_t awaited_end(struct be_partition *p)
 {
-	if (p->log)
-		return tier_committed_end(p);
+	if (part_has_log(p))
+		return part_committed_end(p);
 	if (p->is_elsewhere)
 		return 0;
 	return part_end_is(p, END_KNOWN) ? part_view(p)->end : INT64_MAX;

@@ -17,6 +17,8 @@
 #include "daemon/core/health.h"
 #include "daemon/tiering/tiering.h"
 #include "lib/base/time/backoff.h"
+#include "replication/replica/part_inspect.h"
+#include "replication/tier/part_tier_log.h"
 #include "store/tier/manifest.h"
 
 struct tier_backup;
@@ -217,11 +219,6 @@ static inline int64_t tier_pass_ms(const struct tiering *all)
 	return all->host->options->config.remote_check_ms * 7 * 24 * 60;
 }
 
-static inline bool tier_is_leader(const struct be_partition *p)
-{
-	return !p->replica || part_is_led(p);
-}
-
 static inline bool tier_is_repairing(const struct tier_part *tp)
 {
 	return tp->repair.is_wanted || tp->repair.is_running || tp->repair.must_replace;
@@ -280,8 +277,6 @@ uint64_t tier_lag_bytes(struct be_partition *p, const struct tier_extent *e);
 void tier_look(struct tiering *all, struct tier_part *tp);
 /* Whether the leader leaves the manifest alone, so that a follower can commit a repair. */
 bool tier_yields(struct tiering *all, struct tier_part *tp);
-/* The end of the local replica's committed records. */
-int64_t tier_committed_end(const struct be_partition *p);
 /* Whether a range or a segment with this highest timestamp is older than the limit. */
 bool tier_is_expired(const struct tiering *all, int64_t max_ts_ms, int64_t limit_ms);
 /* Whether retention removes the oldest range, if the partition's ranges have remote_bytes. */

@@ -34,7 +34,7 @@ void job_start(struct tiering *all, struct tier_part *tp, const struct tier_job_
 	struct tier_job *j;
 
 	/* Each job relies on being the only one that changes the replica or its extent. */
-	PRE(!tp->job && tp->part->log);
+	PRE(!tp->job && part_has_log(tp->part));
 	if (!job_has_slot(all, kind->lane)) {
 		/* Appends and users wait for these, so they go first. */
 		if (kind == &job_resume || kind == &job_trim) {
@@ -120,7 +120,8 @@ static void job_continue(struct tier_job *j)
 {
 	if (j->next == job_succeed)
 		job_succeed(j);
-	else if (!j->tp || !j->part->log || part_epoch(j->part) != j->epoch || j->all->is_stopped)
+	else if (!j->tp || !part_has_log(j->part) || part_epoch(j->part) != j->epoch ||
+		 j->all->is_stopped)
 		job_end(j, -ECANCELED);
 	else
 		j->next(j);

@@ -3,7 +3,6 @@
 
 #include "daemon/coordinators/producers/producers.h"
 #include "lib/base/assert.h"
-#include "replication/tier/part_tier_log.h"
 #include "store/replica/copy.h"
 #include "store/replica/sequences.h"
 
@@ -99,9 +98,9 @@ static void begin_evict(struct tier_job *j)
 {
 	struct eviction *e = CONTAINER_OF(j, struct eviction, in.job);
 
-	PRE(!j->part->must_resume);
+	PRE(!part_must_resume(j->part));
 	e->to = part_evictable_end(j->part, j->tp->evict_to);
-	e->offset = MAX(j->part->log->start_offset, j->remote.extent.start);
+	e->offset = MAX(part_log(j->part).start, j->remote.extent.start);
 	reader_get_root(&e->in, find_ranges);
 }
 
@@ -127,7 +126,7 @@ static void resume(struct tier_job *j)
 	/* An earlier command of this leader may have changed the extent. */
 	if (!r && tier_remote(j->all, j->part)->extent.end != j->remote.extent.end)
 		r = -ECANCELED;
-	if (!r && j->part->must_resume)
+	if (!r && part_must_resume(j->part))
 		r = part_resume(j->part, table->data, table->len);
 	job_end(j, r);
 }
@@ -152,9 +151,9 @@ static void import_block(struct tier_job *j)
 {
 	struct download *d = download_of(j);
 	const struct buf *export = &d->decoded.export;
-	int r = j->part->must_resume ? part_download(j->part, !d->offset, &d->block.span,
-						     export->data, export->len)
-				     : -ECANCELED;
+	int r = part_must_resume(j->part) ? part_download(j->part, !d->offset, &d->block.span,
+							  export->data, export->len)
+					  : -ECANCELED;
 
 	d->offset = d->block.span.end;
 	if (r)
@@ -249,25 +248,12 @@ static void on_trimmed(struct tier_job *j)
 
 static void begin_trim(struct tier_job *j)
 {
-	const struct tier_extent *old = &j->remote.extent;
 	struct tier_change change = { .action = TIER_TRIM };
-	struct tier_extent *e = &change.next.extent;
-	struct plog *log = j->part->log;
-	int r = 0;
+	int r;
 
 	j->read.may_block = true;
-	e->start = e->end = j->tp->trim_to;
-	e->start_pos = old->end_pos;
-	if (e->start > old->end)
-		r = plog_epoch_before(log, e->start, &e->last_epoch);
-	if (!r && e->start != old->end)
-		r = e->start >= log->start_offset
-			    ? plog_offset_to_pos(log, e->start, &e->start_pos)
-			    : part_pos_of(&j->read, j->part, e->start, &e->start_pos);
-	/* After a gap that compaction has left, the next record may be past the extent. */
-	if (e->start < old->end)
-		e->start_pos = MIN(e->start_pos, old->end_pos);
-	e->end_pos = e->start_pos;
+	r = part_trim_extent(&j->read, j->part, &j->remote.extent, j->tp->trim_to,
+			     &change.next.extent);
 	if (r == -EAGAIN) {
 		job_fetch(j, begin_trim);
 	} else if (r) {

@@ -6,6 +6,7 @@
 #include "lib/base/hash.h"
 #include "lib/base/name.h"
 #include "replication/read/part_cursor.h"
+#include "replication/tier/part_tier_log.h"
 #include "store/tier/snapshot.h"
 
 #include <search.h>
@@ -146,7 +147,7 @@ static int read_partition(struct read_ctx *rc, struct offsets_copy *c, struct be
 	int64_t *next = &c->next[c->idx];
 	int r;
 
-	if (!p->replica && part_end_is(p, END_KNOWN) && part_view(p)->end == *next)
+	if (!part_is_replicated(p) && part_end_is(p, END_KNOWN) && part_view(p)->end == *next)
 		return 0;
 	r = part_open(rc, p, why);
 	if (r)
@@ -252,7 +253,7 @@ static int read_end(struct read_ctx *rc, struct be_partition *p, int64_t *ret)
 
 	if (p->far)
 		r = part_refresh(rc, p);
-	else if (!p->must_resume && !part_end_is(p, END_KNOWN))
+	else if (!part_must_resume(p) && !part_end_is(p, END_KNOWN))
 		r = part_open(rc, p, &why);
 	if (r == -EAGAIN)
 		return r;

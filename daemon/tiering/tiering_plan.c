@@ -5,24 +5,14 @@
 #include "daemon/tiering/tiering_impl.h"
 
 #include "lib/base/clock.h"
-#include "replication/tier/part_tier_log.h"
-#include "store/log/segment.h"
 
 /* How soon a leader that cannot commit records is looked at again. */
 #define BLOCKED_MS 500
 /* How long a leader waits for a follower's repair. This doubles whenever it was too short. */
 #define YIELD_MS 5000LL
 #define YIELD_MAX_MS (256 * YIELD_MS)
-/* On a nearly full disk: the interval of the checks, and the smallest segment that is closed. */
+/* The interval of the checks on a nearly full disk. */
 #define LOW_DISK_MS 1000
-#define LOW_DISK_ROLL_BYTES MIB
-
-int64_t tier_committed_end(const struct be_partition *p)
-{
-	if (p->is_hidden || p->shows_synced)
-		return p->view.end;
-	return MIN(p->log->watermark, p->log->next_offset);
-}
 
 /* ---- Retention ---- */
 
@@ -43,10 +33,7 @@ bool tier_is_range_due(const struct tiering *all, const struct be_partition *p,
 
 	return oldest->end <= e->start ||
 	       (tier_is_expired(all, oldest->max_ts_ms, tt->retention_ms) &&
-		tier_is_expired(all, p->topic->log_config->kept_until_ms, 0) && p->log &&
-		!plog_is_backdated(p->log, oldest->end, oldest->max_ts_ms,
-				   store_steady_ms(all->host->store), tt->retention_ms) &&
-		plog_may_expire(p->log, oldest->end)) ||
+		part_may_expire(p, oldest->end, oldest->max_ts_ms, tt->retention_ms)) ||
 	       (tt->retention_bytes >= 0 && left >= (uint64_t)tt->retention_bytes);
 }
 
@@ -65,66 +52,35 @@ static void expect_expiry(const struct tiering *all, struct tier_part *tp, int64
 	tp->expiry_ms = MIN(tp->expiry_ms, clock_add(host_round_ms(all->host) + 1, at_ms));
 }
 
-/* Returns the offset before which the local segments exceed the limits, or 0. */
-static int64_t check_segments(struct tiering *all, struct tier_part *tp, int64_t limit_ms,
-			      int64_t limit_bytes, bool evicts)
-{
-	struct plog *log = tp->part->log;
-	int64_t offset = 0;
-	uint64_t pos;
-
-	if (limit_ms < 0 && limit_bytes < 0)
-		return 0;
-	/* After an error, the next check tries again. */
-	tp->has_grown |= (evicts ? plog_eviction
-				 : plog_retention_by)(log, store_steady_ms(all->host->store),
-						      limit_ms, limit_bytes, &offset, &pos) < 0;
-	expect_expiry(all, tp, plog_oldest_ms(log, evicts), limit_ms);
-	return offset;
-}
-
-/* Returns the end of the closed and committed segments, after closing a large active one. */
-static int64_t evict_early(struct tiering *all, struct tier_part *tp)
-{
-	struct plog *log = tp->part->log;
-	uint32_t i = log->seg_cnt;
-
-	if (!i)
-		return 0;
-	if (log->segs[i - 1]->data_len + log->segs[i - 1]->meta_len >= LOW_DISK_ROLL_BYTES)
-		tp->has_grown |= plog_roll(log, all->host->now_ms) < 0;
-	for (i = log->seg_cnt - 1; i && log->segs[i]->base_offset > tier_committed_end(tp->part);)
-		i--;
-	return log->segs[i]->base_offset;
-}
-
 static void check_limits(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
 {
 	const struct tier_topic *tt = tp->part->topic->tiering;
-	int64_t offset;
+	struct be_partition *p = tp->part;
+	bool is_early =
+		all->is_disk_low && tt->uploads && !tt->is_compacted && !p->topic->has_key_index;
+	struct part_excess local =
+		part_find_evictions(p, tt->local_ms, tt->local_bytes, tt->retention_ms);
 
+	if (is_early)
+		part_evict_early(p, all->host->now_ms, &local);
 	tp->checked_ms = host_round_ms(all->host);
-	tp->has_grown = false;
+	tp->has_grown = local.must_repeat;
+	tp->evict_to = local.end;
 	tp->expiry_ms = INT64_MAX;
-	offset = check_segments(all, tp, tt->local_ms, tt->local_bytes, true);
-	tp->evict_to = plog_spare_backdated(tp->part->log, offset,
-					    store_steady_ms(all->host->store), tt->retention_ms);
-	tp->has_grown |= tp->evict_to < offset;
-	if (all->is_disk_low && tt->uploads && !tt->is_compacted &&
-	    !tp->part->topic->has_key_index) {
-		offset = evict_early(all, tp);
-		tp->evict_to = MAX(tp->evict_to, offset);
-	}
-	if (tier_is_leader(tp->part) && r->extent.start < r->extent.end) {
-		tp->must_prune = tier_is_range_due(all, tp->part, &r->oldest, r->extent.bytes);
+	expect_expiry(all, tp, local.oldest_ms, tt->local_ms);
+	if (part_is_leader(p) && r->extent.start < r->extent.end) {
+		tp->must_prune = tier_is_range_due(all, p, &r->oldest, r->extent.bytes);
 		expect_expiry(all, tp, r->oldest.max_ts_ms, tt->retention_ms);
-	} else if (tier_is_leader(tp->part)) {
-		offset = check_segments(all, tp, tt->retention_ms, tt->retention_bytes, false);
-		tp->expire_to = MAX(tp->expire_to, offset);
+	} else if (part_is_leader(p)) {
+		struct part_excess old =
+			part_find_expired(p, tt->retention_ms, tt->retention_bytes);
+
+		expect_expiry(all, tp, old.oldest_ms, tt->retention_ms);
+		tp->has_grown |= old.must_repeat;
+		tp->expire_to = MAX(tp->expire_to, old.end);
 		tp->expires_by_size =
-			offset && !tier_is_expired(all, plog_oldest_ms(tp->part->log, false),
-						   tt->retention_ms);
-		tp->trim_to = MAX(tp->trim_to, offset);
+			old.end && !tier_is_expired(all, old.oldest_ms, tt->retention_ms);
+		tp->trim_to = MAX(tp->trim_to, old.end);
 	}
 }
 
@@ -145,8 +101,8 @@ static int64_t next_check_ms(const struct tiering *all, const struct tier_part *
 /* Whether the ranges may have erased records. The log of an indexed topic has all the others. */
 static bool must_erase(const struct tier_part *tp, const struct tier_extent *e)
 {
-	return tp->replace_index > tp->replaced_index && tier_is_leader(tp->part) &&
-	       tp->part->log->start_offset <= e->start && e->start < e->end;
+	return tp->replace_index > tp->replaced_index && part_is_leader(tp->part) &&
+	       part_log(tp->part).start <= e->start && e->start < e->end;
 }
 
 static int64_t next_upload_ms(struct tier_part *tp, const struct metadata_remote *r)
@@ -156,7 +112,7 @@ static int64_t next_upload_ms(struct tier_part *tp, const struct metadata_remote
 
 	if (tp->repair.must_replace || must_erase(tp, &r->extent))
 		return 0;
-	if (!tt->uploads || !tp->pending_ms || !tier_is_leader(p))
+	if (!tt->uploads || !tp->pending_ms || !part_is_leader(p))
 		return INT64_MAX;
 	if (tp->is_overdue || MAX(tp->evict_to, tp->flush_to) > r->extent.end ||
 	    part_committed_pos(p) - r->extent.end_pos >= TIER_RANGE_BYTES)
@@ -170,20 +126,20 @@ static int64_t next_upload_ms(struct tier_part *tp, const struct metadata_remote
  */
 static bool must_replace(const struct be_partition *p, const struct metadata_remote *r)
 {
-	if (!p->topic->tiering->is_compacted || p->log->start_offset > r->extent.start)
+	if (!p->topic->tiering->is_compacted || part_log(p).start > r->extent.start)
 		return false;
 	return r->extent.start == r->extent.end || r->was_paused ||
-	       r->extent.bytes / 2 > plog_bytes(p->log);
+	       r->extent.bytes / 2 > part_log_bytes(p);
 }
 
 static void start_upload(struct tiering *all, struct tier_part *tp, const struct metadata_remote *r)
 {
 	struct be_partition *p = tp->part;
 	bool replaces = tp->repair.must_replace || must_erase(tp, &r->extent) || must_replace(p, r);
-	uint64_t bytes = replaces ? plog_bytes(p->log) : p->log->end_pos - r->extent.end_pos;
+	uint64_t bytes = replaces ? part_log_bytes(p) : part_log(p).end_pos - r->extent.end_pos;
 
 	/* The job would occupy a slot while it waits for a sync that cannot complete. */
-	if (p->replica && part_is_below_min_insync(p))
+	if (part_is_replicated(p) && part_is_below_min_insync(p))
 		tier_schedule(all, tp, host_round_ms(all->host) + BLOCKED_MS);
 	else
 		job_start(all, tp, replaces ? &job_replace : &job_upload,
@@ -196,9 +152,9 @@ static void note_pending(struct tiering *all, struct tier_part *tp, const struct
 {
 	const struct be_partition *p = tp->part;
 
-	if (p->log->next_offset <= e->end)
+	if (part_written(p) <= e->end)
 		tp->is_overdue = false;
-	if (tier_committed_end(p) <= MAX(e->end, p->log->start_offset))
+	if (part_committed_end(p) <= MAX(e->end, part_log(p).start))
 		tp->pending_ms = 0;
 	else if (!tp->pending_ms)
 		tp->pending_ms = host_round_ms(all->host);
@@ -207,9 +163,9 @@ static void note_pending(struct tiering *all, struct tier_part *tp, const struct
 /* Records below the log start need no copy in the store. */
 static void follow_start(struct tier_part *tp, const struct tier_extent *e)
 {
-	int64_t to = MIN(e->start, tier_committed_end(tp->part));
+	int64_t to = MIN(e->start, part_committed_end(tp->part));
 
-	if (to > MAX(tp->part->log->start_offset, tp->raised_to) && !part_evict(tp->part, to))
+	if (to > MAX(part_log(tp->part).start, tp->raised_to) && !part_evict(tp->part, to))
 		tp->raised_to = to;
 }
 
@@ -218,7 +174,7 @@ static bool must_repair(struct tiering *all, struct tier_part *tp)
 {
 	if (!tp->repair.is_wanted || all->is_suspended)
 		return false;
-	if (!tp->part->must_resume && !part_end_is(tp->part, END_COMPLETE)) {
+	if (!part_must_resume(tp->part) && !part_end_is(tp->part, END_COMPLETE)) {
 		tier_schedule(all, tp, host_round_ms(all->host) + BLOCKED_MS);
 		return false;
 	}
@@ -231,8 +187,8 @@ static bool must_repair(struct tiering *all, struct tier_part *tp)
 /* A follower whose repair was overtaken by an upload reserves a generation for its next attempt. */
 bool tier_yields(struct tiering *all, struct tier_part *tp)
 {
-	bool is_asked = tp->repair.losses.len && !tp->has_reserved && tier_is_leader(tp->part) &&
-			!tp->part->must_resume && tier_remote(all, tp->part)->reserved;
+	bool is_asked = tp->repair.losses.len && !tp->has_reserved && part_is_leader(tp->part) &&
+			!part_must_resume(tp->part) && tier_remote(all, tp->part)->reserved;
 
 	if (!is_asked && tp->repair.yield_ms) {
 		tp->repair.yield_cnt = host_round_ms(all->host) < tp->repair.yield_ms
@@ -252,7 +208,8 @@ static bool must_check(struct tiering *all, struct tier_part *tp, const struct t
 		return false;
 	if (tp->check.is_hurried && tp->check.offset >= e->end) {
 		tp->check.is_hurried = false;
-		LOG_AT(LOG_INFO, tp->part->log->dir, 0, "all uploaded records have been checked");
+		LOG_AT(LOG_INFO, part_log(tp->part).dir, 0,
+		       "all uploaded records have been checked");
 	}
 	return tp->check.is_due || tp->check.is_hurried;
 }
@@ -262,20 +219,20 @@ static void use_store(struct tiering *all, struct tier_part *tp, const struct me
 {
 	struct be_partition *p = tp->part;
 	int64_t upload_ms = all->is_suspended ? INT64_MAX : next_upload_ms(tp, r);
-	int64_t start = MAX(p->log->start_offset, tp->raised_to);
+	int64_t start = MAX(part_log(p).start, tp->raised_to);
 
 	/* A transaction that holds the eviction back ends without an event. */
 	tp->has_grown |= tp->evict_to > start && r->extent.end > start;
-	if (tp->has_grown && !p->must_resume)
+	if (tp->has_grown && !part_must_resume(p))
 		tier_schedule(all, tp, next_check_ms(all, tp));
 	if (must_repair(all, tp))
 		job_start(all, tp, &job_repair, MIN(r->extent.bytes, TIER_RANGE_BYTES));
-	else if (p->must_resume)
+	else if (part_must_resume(p))
 		job_start(all, tp, &job_resume, 0);
 	else if (tp->evict_to > start && !all->is_suspended && !tp->repair.is_wanted &&
 		 part_evictable_end(tp->part, tp->evict_to) > start)
 		job_start(all, tp, &job_evict, 0);
-	else if (tp->must_prune && tier_is_leader(p) && !all->is_suspended &&
+	else if (tp->must_prune && part_is_leader(p) && !all->is_suspended &&
 		 !tp->repair.must_replace)
 		job_start(all, tp, &job_prune, 0);
 	else if (upload_ms <= host_round_ms(all->host))
@@ -290,25 +247,25 @@ void tier_look(struct tiering *all, struct tier_part *tp)
 {
 	struct be_partition *p = tp->part;
 	const struct metadata_remote *r = tier_remote(all, p);
-	bool leads = p->log && tier_is_leader(p) && !p->must_resume;
+	bool leads = part_has_log(p) && part_is_leader(p) && !part_must_resume(p);
 	bool may_propose =
 		tp->failed_lane == LANE_STORE || host_round_ms(all->host) >= tp->retry_ms;
 
-	if (tp->job || !p->log)
+	if (tp->job || !part_has_log(p))
 		return;
 	tp->has_reserved &= r->reserved != 0;
 	note_pending(all, tp, &r->extent);
-	if (!p->must_resume) {
+	if (!part_must_resume(p)) {
 		follow_start(tp, &r->extent);
 		if (next_check_ms(all, tp) <= host_round_ms(all->host))
 			check_limits(all, tp, r);
 		tier_schedule(all, tp, next_check_ms(all, tp));
 	}
 	/* Retention or delete-records removed these records before tiering was enabled. */
-	if (leads && p->log->start_offset > r->extent.end)
-		tp->trim_to = MAX(tp->trim_to, p->log->start_offset);
+	if (leads && part_log(p).start > r->extent.end)
+		tp->trim_to = MAX(tp->trim_to, part_log(p).start);
 	tp->repair.must_replace &=
-		leads && p->log->start_offset <= r->extent.start && r->extent.start < r->extent.end;
+		leads && part_log(p).start <= r->extent.start && r->extent.start < r->extent.end;
 	if (!leads) {
 		tp->trim_to = 0;
 		tp->replace_index = tp->replaced_index = 0;

@@ -16,8 +16,6 @@
  */
 #include "daemon/tiering/tiering_repair.h"
 
-#include "replication/tier/part_tier_log.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -85,7 +83,8 @@ static void finish(struct tier_job *j)
 			"again, and recovered %llu from other objects",
 			(unsigned long long)x->local_cnt, (unsigned long long)x->salvaged_cnt);
 	/* Another replica may have the lost records, or may still count repaired ones as lost. */
-	if (j->part->replica && (x->is_changed || (!x->is_asked && (x->losses.len || known.len))))
+	if (part_is_replicated(j->part) &&
+	    (x->is_changed || (!x->is_asked && (x->losses.len || known.len))))
 		tell_replicas(j);
 	j->all->repair_cnt += x->is_changed;
 	j->tp->repair.losses = x->losses;
@@ -93,7 +92,7 @@ static void finish(struct tier_job *j)
 	j->tp->repair.done_ms = host_round_ms(j->all->host);
 	j->tp->must_reserve = false;
 	/* A log that cannot be downloaded is never checked. Its download has found the loss. */
-	j->tp->check.is_hurried &= !(j->part->must_resume && x->losses.len);
+	j->tp->check.is_hurried &= !(part_must_resume(j->part) && x->losses.len);
 	x->losses = known;
 	x->is_done = true;
 	job_succeed(j);
@@ -281,8 +280,6 @@ static void pass_corrupt_batch(struct tier_job *j)
 {
 	struct repair *x = repair_of(j);
 	const struct tier_span built = x->u.builder.range.span;
-	const struct batch *b;
-	int64_t from;
 	int r;
 
 	if (built.end > x->at) {
@@ -291,9 +288,7 @@ static void pass_corrupt_batch(struct tier_job *j)
 		build(x);
 		return;
 	}
-	r = plog_pass_damage(j->part->log, x->at, &from, &x->local_start, &b);
-	if (!r)
-		r = plog_offset_to_pos(j->part->log, x->local_start, &x->local_pos);
+	r = part_skip_corruption(j->part, x->at, &x->local_start, &x->local_pos);
 	if (r || x->local_start <= x->at)
 		job_end(j, r ?: -EIO);
 	else
@@ -374,9 +369,8 @@ static bool is_local(const struct repair *x, int64_t start, int64_t end)
 {
 	const struct be_partition *p = x->u.in.job.part;
 
-	return x->trusts_log && !p->must_resume &&
-	       MAX(start, MAX(p->log->start_offset, x->local_start)) <
-		       MIN(end, tier_committed_end(p));
+	return x->trusts_log && !part_must_resume(p) &&
+	       MAX(start, MAX(part_log(p).start, x->local_start)) < MIN(end, part_committed_end(p));
 }
 
 /* Whether a failed upload or an earlier repair has left a copy of some of the records. */
@@ -420,15 +414,15 @@ static bool find_records(struct repair *x)
 				   : x->u.extent.end_pos;
 	x->source = NULL;
 	if (is_local(x, x->at, x->at + 1)) {
-		if (tier_committed_end(p) < x->u.target) {
-			x->u.target = tier_committed_end(p);
+		if (part_committed_end(p) < x->u.target) {
+			x->u.target = part_committed_end(p);
 			x->u.target_pos = part_committed_pos(p);
 		}
 		return true;
 	}
 	if (is_local(x, x->at, x->u.target)) {
-		x->u.target = MAX(p->log->start_offset, x->local_start);
-		x->u.target_pos = MAX(p->log->start_pos, x->local_pos);
+		x->u.target = MAX(part_log(p).start, x->local_start);
+		x->u.target_pos = MAX(part_log(p).start_pos, x->local_pos);
 	}
 	x->source = best_source(x);
 	return x->source;
@@ -486,9 +480,9 @@ static bool hands_over(struct repair *x)
 {
 	struct tier_job *j = &x->u.in.job;
 
-	if (!j->part->topic->tiering->is_compacted || j->part->must_resume)
+	if (!j->part->topic->tiering->is_compacted || part_must_resume(j->part))
 		return false;
-	j->tp->repair.must_replace = tier_is_leader(j->part);
+	j->tp->repair.must_replace = part_is_leader(j->part);
 	x->is_done = true;
 	job_succeed(j);
 	return true;
@@ -691,8 +685,8 @@ static void begin(struct tier_job *j)
 	j->tp->repair.is_running = true;
 	/* This is asked only once, because each append makes a follower unsure for a moment. A new
 	 * leader epoch ends the job. */
-	x->trusts_log = !j->part->must_resume && part_end_is(j->part, END_COMPLETE);
-	x->level = j->part->log->config.pack_level;
+	x->trusts_log = !part_must_resume(j->part) && part_end_is(j->part, END_COMPLETE);
+	x->level = part_log(j->part).pack_level;
 	x->u.extent = j->remote.extent;
 	x->at = x->u.extent.start;
 	x->first_start = x->fork = x->u.extent.end;
@@ -720,7 +714,7 @@ static void fini(struct tier_job *j)
 		j->tp->repair.due_ms = j->tp->retry_ms + BACKOFF_LONG_MS;
 		j->tp->repair.must_report |= x->must_report;
 		/* See tier_yields(). */
-		j->tp->must_reserve |= x->local_cnt && !tier_is_leader(j->part);
+		j->tp->must_reserve |= x->local_cnt && !part_is_leader(j->part);
 		tier_want_repair(j->all, j->tp, -1, x->is_asked);
 		for (size_t i = 0; i < x->suspects.len / sizeof(*v); i++)
 			tier_want_repair(j->all, j->tp, v[i], x->is_asked);

@@ -146,7 +146,7 @@ static void sum_topic(struct tiering *all, struct be_topic *t, uint64_t ret[METR
 		lag = tier_lag_bytes(p, &mt->remote[i].extent);
 		ret[LAG_BYTES] += lag;
 		if (t->tiering->uploads && tp->pending_ms &&
-		    tier_committed_end(p) > mt->remote[i].extent.end)
+		    part_committed_end(p) > mt->remote[i].extent.end)
 			ret[LAG_SECONDS] =
 				MAX(ret[LAG_SECONDS],
 				    (uint64_t)(host_round_ms(all->host) - tp->pending_ms) / 1000);

@@ -16,9 +16,7 @@
 
 #include "lib/base/assert.h"
 #include "replication/read/part_cursor.h"
-#include "replication/tier/part_tier_log.h"
 #include "store/replica/copy.h"
-#include "store/replica/sequences_log.h"
 
 #include <stdio.h>
 
@@ -55,7 +53,7 @@ static void on_committed(struct tier_job *j)
 
 	report_expired(j, &u->extent, u->by_size);
 	if (j->kind == &job_replace && tp->repair.must_replace) {
-		LOG_AT(LOG_INFO, j->part->log->dir, 0,
+		LOG_AT(LOG_INFO, part_log(j->part).dir, 0,
 		       "repaired the backup: uploaded the whole log");
 		j->all->repair_cnt++;
 		tp->repair.must_replace = false;
@@ -145,7 +143,7 @@ void upload_range(struct upload *u, int64_t start, uint64_t pos, int32_t last_ep
 
 	tier_builder_fini(&u->builder);
 	tier_builder_init(&u->builder, &j->owner, start, pos, last_epoch,
-			  j->part->log->config.pack_level);
+			  part_log(j->part).pack_level);
 	read_block(j);
 }
 
@@ -187,31 +185,27 @@ static void on_added(struct tier_job *j)
 static void read_block(struct tier_job *j)
 {
 	struct upload *u = upload_of(j);
-	struct host *host = j->all->host;
-	struct plog *log = j->part->log;
-	int64_t next;
+	struct part_block block;
 	int r;
 
 	/* A value may be uploaded already, and compaction may have removed its tombstone since. */
-	if (j->kind == &job_replace && log->rewrite_cnt != u->rewrite_cnt) {
+	if (j->kind == &job_replace && part_log(j->part).rewrite_cnt != u->rewrite_cnt) {
 		job_end(j, -ECANCELED);
 		return;
 	}
 	buf_reset(&u->export);
-	host->disk->round++;
-	r = part_export_log(&j->read, j->part, u->builder.range.span.end, EXPORT_BYTES, &u->export,
-			    &next);
+	r = part_export_block(&j->read, j->part, u->builder.range.span.end, EXPORT_BYTES,
+			      &u->export, &block);
 	j->read.may_block = false;
 	if (r == -EIO && u->on_corrupt && !part_may_repair(j->part)) {
 		u->on_corrupt(j);
 		return;
 	}
 	if (r == -EIO)
-		snprintf(j->why.text, sizeof(j->why.text), "%s", log->fault);
-	u->used_ms = log->mtime_ms;
-	u->senders.deleted_end = store_deleted_end(log);
-	u->expiry = store_sequences_expiry(host->store, log);
-	u->expiry.broker_offset -= log->next_offset;
+		snprintf(j->why.text, sizeof(j->why.text), "%s", block.fault);
+	u->used_ms = block.used_ms;
+	u->senders.deleted_end = block.deleted_end;
+	u->expiry = block.expiry;
 	if (r == -EAGAIN)
 		job_fetch(j, read_block);
 	else if (r)
@@ -370,21 +364,21 @@ static void begin(struct tier_job *j)
 	struct be_partition *p = j->part;
 
 	/* Only a leader whose log continues the extent may change the manifest. */
-	PRE(!p->must_resume && (!p->replica || part_is_led(p)));
+	PRE(!part_must_resume(p) && part_is_leader(p));
 	/* A replacement drops all ranges, so the local log must have their records. */
-	ERGO(j->kind == &job_replace, p->log->start_offset <= j->remote.extent.start);
+	ERGO(j->kind == &job_replace, part_log(p).start <= j->remote.extent.start);
 	u->began_ms = host_round_ms(j->all->host);
-	u->target = tier_committed_end(p);
-	u->rewrite_cnt = p->log->rewrite_cnt;
+	u->target = part_committed_end(p);
+	u->rewrite_cnt = part_log(p).rewrite_cnt;
 	u->replace_index = j->tp->replace_index;
 	u->extent = j->remote.extent;
 	u->oldest = j->remote.oldest;
 	u->bytes_left = u->extent.bytes;
 	if (j->kind == &job_replace)
-		p->log->uploaded_end = 0;
+		part_hold_compaction(p);
 	if (j->kind == &job_prune)
 		upload_choose_name(j);
-	else if (p->replica)
+	else if (part_is_replicated(p))
 		await_replicas(j);
 	else
 		job_await(j, part_wait_internal(p, PART_STABLE, job_token(j)), upload_choose_name);

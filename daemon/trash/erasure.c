@@ -11,8 +11,8 @@
 #include "daemon/coordinators/producers/producer.h"
 #include "daemon/coordinators/producers/producers.h"
 #include "lib/base/name.h"
+#include "replication/keys/part_erase.h"
 #include "replication/read/part_cursor.h"
-#include "store/jobs/erase.h"
 
 #define URGENT_MS 1000
 #define DEFERRED_MS (20 * 60 * 1000)
@@ -82,7 +82,7 @@ static bool search_batch(struct erasure *e, struct be_partition *p)
 	struct part_reading got;
 	enum part_result result;
 
-	if (!p->log || !p->is_open || (p->replica && !part_is_led(p)))
+	if (!part_has_log(p) || !p->is_open || !part_is_leader(p))
 		return false;
 	part_cursor_init(&cursor, CURSOR_PASSES_DAMAGE, NULL);
 	part_cursor_seek(&cursor, p, e->offset, MIN(e->end, part_view(p)->end));
@@ -109,7 +109,7 @@ static bool remove_orphans(struct erasure *e)
 	for (unsigned n = 0; (p = producer_log_at(e->host, e->log_idx)); n++) {
 		if (n == STEP_BATCHES)
 			return false;
-		if (!e->offset && p->log)
+		if (!e->offset && part_has_log(p))
 			e->end = part_written(p);
 		if (search_batch(e, p))
 			continue;
@@ -122,11 +122,10 @@ static bool remove_orphans(struct erasure *e)
 
 void erasure_begin_logs(struct host *host)
 {
-	const struct be_partition *p;
+	struct be_partition *p;
 
 	for (uint32_t i = 0; (p = erasure_log_at(host, i)); i++)
-		if (p->log)
-			store_erase_log(host->store, p->log);
+		part_erase_log(p);
 }
 
 static void on_step(struct timer *timer)

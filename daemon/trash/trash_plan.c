@@ -3,6 +3,7 @@
 
 #include "lib/base/sort.h"
 #include "lib/quota/tally.h"
+#include "replication/replica/part_inspect.h"
 #include "store/log/plog.h"
 #include "store/tier/extent.h"
 
@@ -230,12 +231,9 @@ uint64_t trash_local_bytes(const struct be_topic *t)
 {
 	uint64_t bytes = 0;
 
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		const struct plog *log = t->parts[i]->log;
-
-		if (log)
-			bytes += plog_bytes(log) + (uint64_t)log->seg_cnt * SEGMENT_OVERHEAD;
-	}
+	for (uint32_t i = 0; i < t->part_cnt; i++)
+		bytes += part_log_bytes(t->parts[i]) +
+			 (uint64_t)part_log(t->parts[i]).segment_cnt * SEGMENT_OVERHEAD;
 	return bytes;
 }
 
@@ -245,12 +243,11 @@ static bool is_cold(const struct be_topic *t)
 
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		const struct tier_extent *remote = part_remote(t->parts[i]);
-		const struct plog *log = t->parts[i]->log;
+		int64_t start = part_log(t->parts[i]).start;
 
-		if (log)
-			local_cnt += log->next_offset - log->start_offset;
-		if (log && remote && remote->start < log->start_offset)
-			cold_cnt += log->start_offset - remote->start;
+		local_cnt += part_written(t->parts[i]) - start;
+		if (remote && remote->start < start)
+			cold_cnt += start - remote->start;
 	}
 	return cold_cnt > local_cnt;
 }

@@ -387,7 +387,7 @@ static int store(struct fs *fs, struct handle *h, struct be_why *why)
 	int r;
 
 	/* An append for a leader may have ended with that process, so a replay sends it again. */
-	if (!w->s.is_dirty && !(is_replay(fs, h) && h->part->replica))
+	if (!w->s.is_dirty && !(is_replay(fs, h) && part_is_replicated(h->part)))
 		return handle_is_gone(h) ? why_fail(why, -ESTALE, "the topic was deleted")
 					 : part_open_to_append(h->part, why);
 	r = check_contents(fs, h, why)
@@ -527,7 +527,7 @@ static bool is_complete(struct fs *fs, struct handle *h)
 /* Stores the value if no request can wait for it. */
 static int writer_drain(struct fs *fs, struct handle *h, struct be_why *why)
 {
-	if (is_complete(fs, h) && writer_of(h)->s.is_creating && h->part->replica)
+	if (is_complete(fs, h) && writer_of(h)->s.is_creating && part_is_replicated(h->part))
 		key_writer_discard(fs, h, "the mount cannot wait for the leader");
 	return is_complete(fs, h) ? store(fs, h, why) : 0;
 }

@@ -34,7 +34,7 @@ static int check_uncompacted(struct read_ctx *rc, struct be_partition *p)
 	if (!topic_may_have_gaps(p->topic) || v.start == v.end)
 		return 0;
 	/* That call would count the records that an erasure hides. */
-	if (p->erasures)
+	if (part_erasures(p))
 		return -ERANGE;
 	err = part_back_offsets(rc, p, v.end, v.end - v.start, &first, &cnt);
 	return err ?: cnt < v.end - v.start ? -ERANGE : 0;

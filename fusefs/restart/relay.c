@@ -325,7 +325,7 @@ void relay_get_appends(struct relay *r, uint32_t place)
 
 void relay_on_opened(struct relay *r, struct be_partition *p)
 {
-	for (uint32_t i = 0; r && !p->replica && i < r->m->append_cnt; i++) {
+	for (uint32_t i = 0; r && !part_is_replicated(p) && i < r->m->append_cnt; i++) {
 		struct relay_append *a = &r->m->appends[i];
 
 		if (a->topic == p->topic->serial && a->partition == p->number &&

@@ -175,7 +175,7 @@ static int decode_json(struct fs *fs, struct handle *h, const char *data, size_t
 {
 	/* A schema's default values can make a record much larger than its line. The arena has the
 	 * text as well as the encoding. */
-	const bool is_one_batch = h->part && h->part->replica;
+	const bool is_one_batch = h->part && part_is_replicated(h->part);
 	const size_t arena_max = len + (is_one_batch ? CLIENT_BATCH_MAX : GIB);
 	size_t pos = 0;
 	int r;
@@ -291,7 +291,7 @@ static int check_lengths(const struct handle *h, const struct batch_of *b, const
 		uint64_t len = 0;
 
 		if (first[b->parts[i]] != i + 1 ||
-		    (!h->topic->parts[b->parts[i]]->replica && !is_conditional(h)))
+		    (!part_is_replicated(h->topic->parts[b->parts[i]]) && !is_conditional(h)))
 			continue;
 		for (uint32_t j = i + 1; j; j = next[j - 1])
 			len += record_stored_len(&b->recs[j - 1]);
@@ -684,8 +684,9 @@ enum part_until batch_wire_until(const struct handle *h, const char *data, size_
 		return until;
 	if (wire_batch_len(head, head_len) > (int64_t)(tail->len + len))
 		return PART_TAKEN;
-	return wire_is_idempotent(head, head_len) && h->part && h->part->replica ? PART_COMMITTED
-										 : until;
+	return wire_is_idempotent(head, head_len) && h->part && part_is_replicated(h->part)
+		       ? PART_COMMITTED
+		       : until;
 }
 
 int batch_append_wire(struct fs *fs, struct handle *h, const char *data, size_t len,

@@ -33,7 +33,7 @@ void close_sync_note_part(struct handle *h, const struct be_partition *p)
 {
 	struct written *w = &h->written;
 
-	if (p->replica && (!w->parts || part_leader_epoch(p) < w->epoch))
+	if (part_is_replicated(p) && (!w->parts || part_leader_epoch(p) < w->epoch))
 		w->epoch = part_leader_epoch(p);
 	w->parts |= bit_of(p);
 }
@@ -66,6 +66,6 @@ bool close_sync_awaits(const struct handle *h, const struct be_partition *p)
 
 bool close_sync_doubts(const struct handle *h, const struct be_partition *p)
 {
-	return h->written.parts & bit_of(p) && p->replica &&
+	return h->written.parts & bit_of(p) && part_is_replicated(p) &&
 	       part_leader_epoch(p) > h->written.epoch;
 }

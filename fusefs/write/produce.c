@@ -104,7 +104,7 @@ static bool takes_lines(const struct handle *h)
 /* Whether other brokers have a say in what is appended: then a write waits for them. */
 static bool shares(const struct handle *h)
 {
-	return (h->part ? h->part : h->topic->parts[0])->replica;
+	return part_is_replicated(h->part ?: h->topic->parts[0]);
 }
 
 void produce_has_written(struct handle *h, const struct be_partition *p)

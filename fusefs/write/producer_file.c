@@ -504,7 +504,7 @@ static bool must_flush(const struct handle *h, const struct file_write *wr)
 	const struct be_producer *p = ((const struct producer_file *)h->priv)->p;
 	int64_t cnt;
 
-	if (!h->topic->flush_messages || p->is_spread || p->part->replica)
+	if (!h->topic->flush_messages || p->is_spread || part_is_replicated(p->part))
 		return false;
 	cnt = (int64_t)hash_newline_cnt(wr->data, wr->len);
 	return !p->part->is_open ||

@@ -201,3 +201,13 @@ bool part_is_synced(struct be_partition *p, int64_t end)
 {
 	return part_save_start(p) && part_sync_copies(p, end);
 }
+
+int64_t part_import_synced_end(const struct be_partition *p)
+{
+	const struct plog *log = p->log;
+
+	if (p->replica)
+		return MIN(p->replica->r.synced, log->next_offset);
+	/* The start of an empty log is durable without a sync. */
+	return log->start_offset == log->next_offset ? log->next_offset : log->synced.next_offset;
+}

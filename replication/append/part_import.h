@@ -67,5 +67,7 @@ MUST_CHECK int part_import_settle(struct be_partition *p);
 /* Whether all in-sync replicas of a partition that this broker leads have synced the records before
  * `end`. If not, it starts that sync. */
 bool part_is_synced(struct be_partition *p, int64_t end);
+/* The end up to which a power loss leaves this open log unchanged. Call part_save_start() first. */
+int64_t part_import_synced_end(const struct be_partition *p);
 
 #endif

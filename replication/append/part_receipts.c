@@ -241,7 +241,7 @@ bool receipts_are_due(const struct be_partition *p, int32_t epoch)
 
 void receipts_encode(const struct be_partition *p, struct buf *out)
 {
-	for (uint32_t i = 0; i < MIN(p->receipts->cnt, RECEIPT_CNT_MAX); i++) {
+	for (uint32_t i = 0; p->receipts && i < MIN(p->receipts->cnt, RECEIPT_CNT_MAX); i++) {
 		const struct receipt *r = p->receipts->v[i];
 
 		buf_put_le32(out, (uint32_t)r->first_epoch);

@@ -1,6 +1,7 @@
 #include "replication/keys/part_erase.h"
 
 #include "lib/base/fund.h"
+#include "replication/keys/part_keys.h"
 #include "replication/replica/part_replica.h"
 #include "store/jobs/erase.h"
 
@@ -158,4 +159,48 @@ int part_before_import(struct be_partition *p, int64_t offset)
 	t->cleaned_index = t->scrubbed_index = 0;
 	t->must_withdraw = t->is_reported;
 	return t->is_reported ? -EAGAIN : 0;
+}
+
+int part_check_erasures(const struct be_partition *p)
+{
+	return p->topic->erasure.is_possible && p->topic->all->is_rejoining ? -EHOSTUNREACH : 0;
+}
+
+int64_t part_hidden_end(const struct be_partition *p)
+{
+	if (!p->erasures)
+		return 0;
+	/* While another broker is down, an erasure stays pending although this log is rewritten. */
+	if (!p->far && p->log && p->log->erased_index >= p->erasures->keys.index &&
+	    (!p->tier || p->view.start >= p->log->start_offset))
+		return 0;
+	return p->erasures->keys.end;
+}
+
+const struct erased_keys *part_erasures(const struct be_partition *p)
+{
+	return p->erasures ? &p->erasures->keys : NULL;
+}
+
+enum erase_result part_erase_keys(struct be_partition *p, uint64_t index, bool is_uploading)
+{
+	if (!p->erasures || !p->log)
+		return !p->erasures || p->is_elsewhere ? ERASE_DONE : ERASE_BLOCKED;
+	/* An import would undo the rewrite, and a rewrite would make the upload start over. */
+	if (p->must_resume ||
+	    (part_written(p) < p->erasures->keys.end && !part_end_is(p, END_COMPLETE)) ||
+	    (p->log->erased_index < index && is_uploading))
+		return ERASE_BLOCKED;
+	return store_erase_keys(p->topic->all->store, p->log, &p->erasures->keys, index);
+}
+
+void part_erase_log(struct be_partition *p)
+{
+	if (p->log)
+		store_erase_log(p->topic->all->store, p->log);
+}
+
+bool part_log_is_erased(const struct be_partition *p)
+{
+	return !p->log || store_log_is_erased(p->topic->all->store, p->log);
 }

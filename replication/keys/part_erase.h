@@ -9,9 +9,8 @@
 #define TOPICFS_REPLICATION_PART_ERASE_H
 
 #include "lib/record/erased.h"
-#include "replication/parts.h"
-
-#include <errno.h>
+#include "replication/part.h"
+#include "store/jobs/erase.h"
 
 struct part_erasures {
 	struct erased_keys keys; /* owns its array, which is not empty */
@@ -29,24 +28,19 @@ struct part_erasures {
 /* Replaces the pending erasures, and takes the array. It must be NULL if there are none. */
 void part_set_erasures(struct be_partition *p, struct erased_keys keys);
 void part_erasures_free(struct be_partition *p);
+/* Removes the bytes of the pending erasures up to `index` from the local log. Poll it. It may
+ * block. is_uploading: an upload is replacing the log's whole copy in the object store. */
+enum erase_result part_erase_keys(struct be_partition *p, uint64_t index, bool is_uploading);
+/* For an internal log: starts to remove the bytes of all deleted records, and tests for the end.
+ * Without an open log there is nothing to do. */
+void part_erase_log(struct be_partition *p);
+bool part_log_is_erased(const struct be_partition *p);
 
 /* Fails with -EHOSTUNREACH if the broker may have missed an erasure while it was down. */
-MUST_CHECK static inline int part_check_erasures(const struct be_partition *p)
-{
-	return p->topic->erasure.is_possible && p->topic->all->is_rejoining ? -EHOSTUNREACH : 0;
-}
+MUST_CHECK int part_check_erasures(const struct be_partition *p);
 
 /* No record at or after this offset is hidden. It is 0 if none is. */
-static inline int64_t part_hidden_end(const struct be_partition *p)
-{
-	if (!p->erasures)
-		return 0;
-	/* While another broker is down, an erasure stays pending although this log is rewritten. */
-	if (!p->far && p->log && p->log->erased_index >= p->erasures->keys.index &&
-	    (!p->tier || p->view.start >= p->log->start_offset))
-		return 0;
-	return p->erasures->keys.end;
-}
+int64_t part_hidden_end(const struct be_partition *p);
 
 /* Returns an erasure that hides this record of the batch, or NULL. */
 static inline const struct erased_key *part_find_erasure(const struct be_partition *p,

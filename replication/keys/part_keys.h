@@ -64,6 +64,9 @@ MUST_CHECK enum read_verdict part_prefix_batch(struct read_ctx *rc, struct be_pa
 MUST_CHECK int part_key_prepare(struct read_ctx *rc, struct be_partition *p, struct record_key key,
 				int64_t expected_off);
 
+/* The pending erasures, whose records all reads hide (part_erase.h), or NULL. Borrowed. */
+const struct erased_keys *part_erasures(const struct be_partition *p);
+
 /* A reader's interest in one key or prefix. Zero-initialize it, and set `fire`. */
 struct part_key_watch {
 	/* The reader must look again: the view has a new record of the key, or the partition was

@@ -1,10 +1,49 @@
 #include "replication/replica/part_inspect.h"
 
-#include "replication/part_impl.h"
+#include "replication/replica/part_replica.h"
 #include "store/replica/sequences_log.h"
 
 /* The bits of a sender's id that hold the epoch; see sequence_client_id(). */
 #define EPOCH_MASK ((int64_t)INT16_MAX << SEQUENCE_EPOCH_SHIFT)
+
+struct part_log part_log(const struct be_partition *p)
+{
+	static const struct plog closed;
+	const struct plog *log = p->log ?: &closed;
+
+	return (struct part_log){ .is_opening = p->opening,
+				  .has_failed = p->open_err,
+				  .knows_senders = p->has_sequences,
+				  .has_misplaced_key = log->has_misplaced_key,
+				  .dir = log->dir,
+				  .start = log->start_offset,
+				  .first_offset = p->first_offset,
+				  .start_pos = log->start_pos,
+				  .end_pos = log->end_pos,
+				  .segment_cnt = log->seg_cnt,
+				  .rewrite_cnt = log->rewrite_cnt,
+				  .pack_level = log->config.pack_level,
+				  .future_end = log->future_end,
+				  .future_ts_ms = log->future_ts_ms };
+}
+
+uint64_t part_log_bytes(const struct be_partition *p)
+{
+	return p->log ? plog_bytes(p->log) : 0;
+}
+
+void part_log_status(const struct be_partition *p, struct buf *out)
+{
+	if (p->log && p->log->config.compact && p->log->cleaned_offset >= 0)
+		buf_printf(out, " cleaned=%lld", (long long)p->log->cleaned_offset);
+	if (p->log && plog_damaged(p->log))
+		buf_printf(out, " damaged=%u", plog_damaged(p->log));
+}
+
+const struct replica *part_leader_state(const struct be_partition *p)
+{
+	return p->replica && replica_leads(&p->replica->r) ? &p->replica->r : NULL;
+}
 
 bool part_usage(struct be_partition *p, struct part_usage *ret)
 {

@@ -16,9 +16,11 @@
 #include "replication/replica/part_replica.h"
 
 #include "lib/base/log.h"
+#include "replication/replica/part_fitness.h"
 #include "store/replica/copy.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 /* A replica that does not lead, and has appended nothing. */
 static const struct part_replica placeholder = { .r.self = UINT32_MAX, .r.set.epoch = -1 };
@@ -269,6 +271,20 @@ int part_restore(struct be_partition *p, bool is_member)
 	set_hosted(p->replica, true);
 	part_open_soon(p);
 	return 0;
+}
+
+struct claims *part_claims(struct be_partition *p, size_t len)
+{
+	if (!p->replica || part_wake(p))
+		return NULL;
+	p->replica->claims = p->replica->claims ?: calloc(1, len);
+	return p->replica->claims;
+}
+
+void part_drop_claims(struct be_partition *p)
+{
+	free(p->replica->claims);
+	p->replica->claims = NULL;
 }
 
 void part_on_move(struct be_partition *p, uint64_t bytes, uint64_t of_bytes)

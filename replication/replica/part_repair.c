@@ -28,6 +28,7 @@
 #include "lib/base/time/backoff.h"
 #include "store/jobs/repair_schedule.h"
 #include "store/log/clean.h"
+#include "store/log/segment.h"
 #include "store/replica/copy.h"
 #include "store/replica/tombstones.h"
 
@@ -60,6 +61,59 @@ enum part_unfit part_unfit(const struct be_partition *p)
 	if (pr->is_dropping)
 		return PART_FIT;
 	return !p->opening || pr->repair.open_has_failed ? PART_UNOPENED : PART_FIT;
+}
+
+const char *part_unfit_cause(const struct be_partition *p, enum part_unfit reason)
+{
+	return reason == PART_DAMAGED ? p->log->fault : p->open_why ?: "";
+}
+
+bool part_announce_fitness(struct be_partition *p, enum part_unfit reason)
+{
+	bool has_changed = reason != p->replica->announced;
+
+	p->replica->announced = (uint8_t)reason;
+	return has_changed;
+}
+
+struct be_partition *parts_next_tended(struct parts *all, const struct be_partition *after)
+{
+	const struct list *pos = after ? after->replica->tended.next : all->replicas_tended.next;
+
+	return pos == &all->replicas_tended ? NULL
+					    : LIST_ENTRY(pos, struct part_replica, tended)->part;
+}
+
+void parts_tend_unfit(struct parts *all)
+{
+	LIST_FOREACH(pos, &all->hosted) {
+		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, hosted);
+
+		if (part_unfit(pr->part))
+			part_replica_tend(pr);
+	}
+}
+
+void parts_count_unfit(const struct parts *all, unsigned cnts[static PART_STALLED + 1])
+{
+	LIST_FOREACH(pos, &all->hosted) {
+		const struct be_partition *p = LIST_ENTRY(pos, struct part_replica, hosted)->part;
+
+		cnts[store_is_stalled(all->store) ? PART_STALLED : part_unfit(p)]++;
+	}
+}
+
+void part_on_stuck_follower(struct be_partition *p, uint32_t node)
+{
+	replica_on_stuck(&p->replica->r, node);
+}
+
+bool part_has_corruption(const struct be_partition *p)
+{
+	for (uint32_t i = 0; p->log && i < p->log->seg_cnt; i++)
+		if (p->log->segs[i]->damage || p->log->segs[i]->is_suspect)
+			return true;
+	return p->log && p->log->missing.len;
 }
 
 const char *part_unfit_name(enum part_unfit reason)

@@ -344,14 +344,9 @@ bool part_may_drop_records(struct part_replica *pr);
 MUST_CHECK int part_cut_damaged(struct part_replica *pr, int32_t epoch, int64_t offset);
 
 /* part_watermarks.c */
-void part_kept_load(struct parts *all);
 /* The high watermark saved by the previous run, 0 if none, or KEPT_BLANK for a blank replica. */
 #define KEPT_BLANK (-1)
 int64_t part_kept_find(const struct be_partition *p);
-/* The metadata log is committed and durable up to this entry. It is saved with the watermarks. */
-void part_kept_set_metadata(struct parts *all, uint64_t index, uint64_t term);
-/* The entry that the previous run saved. False: there is none. */
-bool part_kept_metadata(const struct parts *all, uint64_t *ret_index, uint64_t *ret_term);
 /* Saves the high watermarks periodically. */
 void part_kept_step(struct parts *all);
 /* Frees the state of the current save, if any. The disk must no longer use it. */
@@ -439,6 +434,9 @@ void part_lead_end(struct part_replica *pr);
 /* part_read.c: like store_export(), from either tier. The export may start before the offset. */
 MUST_CHECK int part_export(struct read_ctx *rc, struct be_partition *p, int64_t offset,
 			   size_t max_bytes, struct buf *out, int64_t *ret_next);
+/* The same from the local log only, whatever the view hides. */
+MUST_CHECK int part_export_log(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+			       size_t max_bytes, struct buf *out, int64_t *ret_next);
 
 /* part_remote_serve.c */
 /* Call after a disk read for a remote reader has finished. */

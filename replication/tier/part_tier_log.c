@@ -78,6 +78,59 @@ int part_tier_check_follower(struct be_partition *p, int64_t leader_start)
 	return leader_start < e->end || has_diverged(p, e);
 }
 
+/* ---- Uploads ---- */
+
+void part_hold_compaction(struct be_partition *p)
+{
+	p->log->uploaded_end = 0;
+}
+
+int part_export_block(struct read_ctx *rc, struct be_partition *p, int64_t offset, size_t max_bytes,
+		      struct buf *out, struct part_block *ret)
+{
+	struct store *store = p->topic->all->store;
+	int64_t next;
+	int r;
+
+	p->topic->all->disk->round++;
+	r = part_export_log(rc, p, offset, max_bytes, out, &next);
+	*ret = (struct part_block){ .used_ms = p->log->mtime_ms,
+				    .deleted_end = store_deleted_end(p->log),
+				    .expiry = store_sequences_expiry(store, p->log),
+				    .fault = p->log->fault };
+	ret->expiry.broker_offset -= p->log->next_offset;
+	return r;
+}
+
+int part_skip_corruption(struct be_partition *p, int64_t offset, int64_t *ret_next,
+			 uint64_t *ret_pos)
+{
+	const struct batch *b;
+	int64_t from;
+
+	return plog_pass_damage(p->log, offset, &from, ret_next, &b)
+		       ?: plog_offset_to_pos(p->log, *ret_next, ret_pos);
+}
+
+int part_trim_extent(struct read_ctx *rc, struct be_partition *p, const struct tier_extent *old,
+		     int64_t start, struct tier_extent *ret)
+{
+	int r = 0;
+
+	*ret = (struct tier_extent){ .start = start, .end = start, .start_pos = old->end_pos };
+	if (start > old->end)
+		r = plog_epoch_before(p->log, start, &ret->last_epoch);
+	if (!r && start != old->end)
+		r = start >= p->log->start_offset
+			    ? plog_offset_to_pos(p->log, start, &ret->start_pos)
+			    : part_pos_of(rc, p, start, &ret->start_pos);
+	/* After a gap that compaction has left, the next record may be past the extent. */
+	if (start < old->end)
+		ret->start_pos = MIN(ret->start_pos, old->end_pos);
+	ret->end_pos = ret->start_pos;
+	return r;
+}
+
 /* ---- Continuing from the extent ---- */
 
 bool part_tier_may_upload(struct be_partition *p, int64_t end)
@@ -217,7 +270,65 @@ int part_check_resumed(const struct be_partition *p, struct be_why *why)
 			"the partition has not been recovered from the object store yet");
 }
 
-/* ---- Eviction ---- */
+/* ---- Retention and eviction ---- */
+
+/* part_evict_early() does not close a smaller segment. */
+#define EARLY_ROLL_BYTES MIB
+
+bool part_may_expire(const struct be_partition *p, int64_t end, int64_t max_ts_ms, int64_t limit_ms)
+{
+	int64_t now_ms = store_steady_ms(p->topic->all->store);
+
+	return p->log && now_ms > MAX(p->topic->log_config->kept_until_ms, 0) &&
+	       !plog_is_backdated(p->log, end, max_ts_ms, now_ms, limit_ms) &&
+	       plog_may_expire(p->log, end);
+}
+
+static struct part_excess find_excess(struct be_partition *p, int64_t limit_ms, int64_t limit_bytes,
+				      bool evicts)
+{
+	int64_t now_ms = store_steady_ms(p->topic->all->store);
+	struct part_excess x = {};
+	uint64_t pos;
+
+	if (limit_ms < 0 && limit_bytes < 0)
+		return x;
+	x.must_repeat = (evicts ? plog_eviction : plog_retention_by)(p->log, now_ms, limit_ms,
+								     limit_bytes, &x.end, &pos) < 0;
+	x.oldest_ms = plog_oldest_ms(p->log, evicts);
+	return x;
+}
+
+struct part_excess part_find_expired(struct be_partition *p, int64_t limit_ms, int64_t limit_bytes)
+{
+	return find_excess(p, limit_ms, limit_bytes, false);
+}
+
+struct part_excess part_find_evictions(struct be_partition *p, int64_t limit_ms,
+				       int64_t limit_bytes, int64_t retention_ms)
+{
+	struct part_excess x = find_excess(p, limit_ms, limit_bytes, true);
+	int64_t end = x.end;
+
+	x.end = plog_spare_backdated(p->log, end, store_steady_ms(p->topic->all->store),
+				     retention_ms);
+	x.must_repeat |= x.end < end;
+	return x;
+}
+
+void part_evict_early(struct be_partition *p, int64_t now_ms, struct part_excess *x)
+{
+	struct plog *log = p->log;
+	uint32_t i = log->seg_cnt;
+
+	if (!i)
+		return;
+	if (log->segs[i - 1]->data_len + log->segs[i - 1]->meta_len >= EARLY_ROLL_BYTES)
+		x->must_repeat |= plog_roll(log, now_ms) < 0;
+	for (i = log->seg_cnt - 1; i && log->segs[i]->base_offset > part_committed_end(p);)
+		i--;
+	x->end = MAX(x->end, log->segs[i]->base_offset);
+}
 
 int64_t part_evictable_end(struct be_partition *p, int64_t offset)
 {
@@ -246,6 +357,13 @@ int part_evict(struct be_partition *p, int64_t offset)
 	if (!r)
 		r = store_raise_starts(p->topic->all->store, &start, 1, completion_id(NULL));
 	return r == -EINPROGRESS ? 0 : r;
+}
+
+int64_t part_committed_end(const struct be_partition *p)
+{
+	if (p->is_hidden || p->shows_synced)
+		return p->view.end;
+	return MIN(p->log->watermark, p->log->next_offset);
 }
 
 uint64_t part_committed_pos(const struct be_partition *p)

@@ -13,6 +13,7 @@
 
 #include "lib/base/time/backoff.h"
 #include "replication/append/part_tie.h"
+#include "replication/replica/part_role.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -52,7 +53,7 @@ static void wake_at(const struct commit *c, int64_t due_ms)
 
 static bool awaits_replica_syncs(const struct commit_target *t)
 {
-	return t->part->replica && !(t->commit->flags & COMMIT_HAS_RECEIPTS);
+	return part_is_replicated(t->part) && !(t->commit->flags & COMMIT_HAS_RECEIPTS);
 }
 
 static bool is_complete(const struct commit_target *t)
@@ -87,7 +88,8 @@ static bool is_synced(struct commit *c, struct be_partition *log, int64_t end, b
 /* The acknowledgment waits for a state log only if that is replicated. */
 static bool delays_acknowledgment(const struct commit_target *t)
 {
-	return t->part->replica || (t->cnt && part_must_sync(t->part, t->commit->until, t->end));
+	return part_is_replicated(t->part) ||
+	       (t->cnt && part_must_sync(t->part, t->commit->until, t->end));
 }
 
 static bool are_targets_synced(struct commit *c, bool may_start)
@@ -233,7 +235,7 @@ static enum commit_result search(struct commit_target *t, int64_t *budget,
 	}
 	t->is_in_doubt = false;
 	/* A killed process may have left the records of an unreplicated log unsynced. */
-	t->end = t->part->replica ? 0 : part_written(t->part);
+	t->end = part_is_replicated(t->part) ? 0 : part_written(t->part);
 	return COMMIT_DONE;
 }
 
@@ -378,8 +380,8 @@ static int append_chunk(struct commit_target *t, const struct commit_chunk *k, s
 	PRE(k->batch_cnt && k->batch_cnt <= t->cnt - t->stored_cnt - t->sent_cnt);
 	if (k->what.cnt)
 		return part_open_to_append(t->part, why)
-			       ?: (t->part->replica ? append_replicated(t, k, why)
-						    : append_unreplicated(t, k, why));
+			       ?: (part_is_replicated(t->part) ? append_replicated(t, k, why)
+							       : append_unreplicated(t, k, why));
 	/* A leader accepts a gap in the sequence numbers only at the start of a window. */
 	PRE(!t->window);
 	t->stored_cnt += k->batch_cnt;
@@ -538,7 +540,7 @@ bool commit_is_decided(struct commit *c)
 void commit_doubt(struct commit *c)
 {
 	LIST_FOREACH(pos, &c->targets) {
-		TARGET_AT(pos)->may_arrive = TARGET_AT(pos)->part->replica;
+		TARGET_AT(pos)->may_arrive = part_is_replicated(TARGET_AT(pos)->part);
 		doubt(TARGET_AT(pos));
 	}
 }
@@ -577,7 +579,7 @@ static void link_target(struct commit *c, struct commit_target *t)
 void commit_add(struct commit *c, struct commit_target *t)
 {
 	PRE(c->state == COMMIT_OPEN && t->cnt);
-	ERGO(c->flags & COMMIT_ATOMIC, !t->part->replica);
+	ERGO(c->flags & COMMIT_ATOMIC, !part_is_replicated(t->part));
 	link_target(c, t);
 	if (c->flags & COMMIT_ATOMIC)
 		pin(t);

@@ -1,6 +1,7 @@
 /* Writes the records of groups to __consumer_offsets. */
 #include "daemon/coordinators/groups/coordinator_impl.h"
 #include "daemon/coordinators/groups/offsets/offsets_view.h"
+#include "replication/replica/part_inspect.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -392,7 +393,7 @@ int32_t be_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t off
 	if (!part_epoch_before(rc, p, offset, &epoch))
 		return epoch;
 	/* What was appended in this life has its epoch. */
-	if (offset > p->first_offset)
+	if (offset > part_log(p).first_offset)
 		return part_epoch(p);
 	if (!offset || offset <= part_view(p)->start || part_batch(rc, p, offset - 1, &b))
 		return -1;

@@ -487,7 +487,7 @@ bool be_producer_append(struct be_producer *be, uint64_t session, uint64_t pos, 
 	struct producers *all = p->all;
 	struct be_why why;
 
-	if (be->part->replica || p->is_json || !p->is_stored || p->step || p->tail.len ||
+	if (part_is_replicated(be->part) || p->is_json || !p->is_stored || p->step || p->tail.len ||
 	    p->topic->schema || p->topic->wants_keys || session != be->session || pos != be->size ||
 	    !len || data[len - 1] != '\n' || len > p->topic->max_message_bytes)
 		return false;

@@ -325,7 +325,7 @@ static uint32_t recognize(struct commit_target *t, enum part_result result,
 	if (!h || h->producer_id != p->s.number || h->base_sequence != sequence_of(p))
 		return 0;
 	CONTAINER_OF(t, struct share, target)->epoch = h->leader_epoch;
-	if (t->part->replica && h->leader_epoch >= 0)
+	if (part_is_replicated(t->part) && h->leader_epoch >= 0)
 		receipts_add(t->part, h->leader_epoch, h->leader_epoch, h->base_offset + h->cnt);
 	return 1;
 }
@@ -440,8 +440,8 @@ int producers_flush_shares(struct read_ctx *rc, struct producers *all, struct pr
 			continue;
 		/* The scan of a replicated log first fences the previous coordinator. */
 		r = part_open(rc, part, why)
-			    ?: (part->replica ? producers_begin_scan(all, part)
-					      : producers_find_shares(all, part));
+			    ?: (part_is_replicated(part) ? producers_begin_scan(all, part)
+							 : producers_find_shares(all, part));
 	}
 	step = r ? NULL : producers_step_new(all, p, p->be.part);
 	if (!step)

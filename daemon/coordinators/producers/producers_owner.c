@@ -365,8 +365,8 @@ int producers_take_step(struct read_ctx *rc, struct producers *all, struct produ
 	if (!nl)
 		return producers_put_bytes(all, p, data, len);
 	len = (size_t)(nl - data) + 1;
-	return p->be.part->replica ? send_lines(all, p, data, len, why)
-				   : producers_append_at_once(all, p, data, len, why);
+	return part_is_replicated(p->be.part) ? send_lines(all, p, data, len, why)
+					      : producers_append_at_once(all, p, data, len, why);
 }
 
 /* ---- Completions and background work ---- */

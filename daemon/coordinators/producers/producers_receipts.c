@@ -67,8 +67,6 @@ int producers_note_share(struct producer *p, uint32_t partition, int32_t epoch)
 	struct cursor c;
 	int err;
 
-	if (!part->receipts)
-		return 0;
 	receipts_encode(part, &encoded);
 	err = buf_err(&encoded);
 	cur_init(&c, encoded.data, encoded.len);

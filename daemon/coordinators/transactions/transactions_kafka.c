@@ -53,7 +53,8 @@ int transactions_now(struct transactions *all, struct txn_moment *ret)
 	if (r)
 		return -EHOSTUNREACH;
 	/* A single broker's epoch stays 0, as it was before the log existed. */
-	*ret = (struct txn_moment){ home->replica ? part_epoch(home) : 0, part_written(home) };
+	*ret = (struct txn_moment){ part_is_replicated(home) ? part_epoch(home) : 0,
+				    part_written(home) };
 	return 0;
 }
 
@@ -546,7 +547,7 @@ static int commit(struct transactions *all, struct txn_id *id, bool ends_epoch,
 	}
 	/* A power loss must not keep the decision and lose the batches. Replicas have synced them.
 	 */
-	if (st->data_end && !data->replica)
+	if (st->data_end && !part_is_replicated(data))
 		r = part_open_now(READ_NOW, data, &why)
 			    ?: part_await(data, PART_STABLE, st->data_end, token);
 	if (!r)

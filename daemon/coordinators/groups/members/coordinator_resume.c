@@ -526,7 +526,7 @@ void be_member_has_read(const struct be_member *m, const struct be_partition *p,
 bool be_member_has_loss(const struct be_member *m, const struct be_partition *p)
 {
 	const struct group_read *read =
-		p->replica && coord_commit_mode(m) == BE_COMMIT_MANUAL
+		part_is_replicated(p) && coord_commit_mode(m) == BE_COMMIT_MANUAL
 			? group_read_find(m->g->core, p->topic->id, p->number)
 			: NULL;
 

@@ -99,8 +99,8 @@ static int64_t surviving_end(struct coordinator *c, struct be_partition *p, int6
 	PRE(offset > 0 && epoch >= 0);
 	if (p->far || !p->is_open || epoch >= MAX(part_epoch(p), part_leader_epoch(p)))
 		return offset;
-	if (p->replica ? part_find_lost(READ_NOW, p, offset, epoch, &lost)
-		       : part_epoch_end(READ_NOW, p, epoch, &found, &lost))
+	if (part_is_replicated(p) ? part_find_lost(READ_NOW, p, offset, epoch, &lost)
+				  : part_epoch_end(READ_NOW, p, epoch, &found, &lost))
 		lost = offset;
 	if (part_end_is(p, END_SETTLED) && epoch < part_epoch(p))
 		lost = MIN(lost, part_written(p));
@@ -144,7 +144,7 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 	}
 	/* Either the records are stored here but not known to be committed, or the leader has not
 	 * changed since the commit and this replica is only behind. */
-	if (p->replica && found->offset > end &&
+	if (part_is_replicated(p) && found->offset > end &&
 	    (found->offset <= part_written(p) || found->leader_epoch >= part_epoch(p))) {
 		c->may_be_ahead = true;
 		return 0;
@@ -233,7 +233,7 @@ void coord_set_epoch(struct coordinator *c, const struct coord_group *g, struct 
 void coord_set_read_epoch(struct coordinator *c, struct coord_group *g, struct be_partition *p,
 			  struct group_offset *o)
 {
-	const struct group_read *read = p->replica ? find_read(g, p) : NULL;
+	const struct group_read *read = part_is_replicated(p) ? find_read(g, p) : NULL;
 
 	if (read && o->offset <= read->end)
 		coord_set_epoch(c, g, p, read->epoch, o);
@@ -242,7 +242,7 @@ void coord_set_read_epoch(struct coordinator *c, struct coord_group *g, struct b
 void coord_note_read(struct coord_group *g, struct be_partition *p, int64_t end)
 {
 	/* The streams of a single broker do not outlive its power loss. */
-	struct group_read *read = p->replica ? find_read(g, p) : NULL;
+	struct group_read *read = part_is_replicated(p) ? find_read(g, p) : NULL;
 
 	/* A resumed stream reports its last read again, which must keep its epoch. */
 	if (!read || read->end == end)

@@ -150,7 +150,7 @@ static int decode(struct coordinator *c, struct coord_group *g, struct cursor *c
 			continue;
 		/* An offset past the log's end is lowered to that end. Another replica may have
 		 * more records than this one, so a replicated partition keeps the offset. */
-		if (t->parts[partition]->replica)
+		if (part_is_replicated(t->parts[partition]))
 			c->may_be_ahead = true;
 		else if (!k.is_past_end && coord_knows_ends(t->parts[partition], &start, &end) &&
 			 k.offset > end)
