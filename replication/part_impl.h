@@ -3,6 +3,7 @@
 #define TOPICFS_DAEMON_PART_IMPL_H
 
 #include "replication/parts.h"
+#include "store/log/plog.h"
 
 /* part_payload.c: appends the records from index `skipped` on to the local log, and counts
  * their bytes. A compressed batch is expanded if it must be. */

@@ -28,7 +28,16 @@
 #ifndef TOPICFS_STORE_STORE_H
 #define TOPICFS_STORE_STORE_H
 
-#include "store/log/plog.h"
+#include "lib/disk/disk.h"
+#include "lib/record/batch.h"
+#include "lib/record/compressed.h"
+#include "store/log/plog_config.h"
+
+/* See store/log/plog.h, which most users of the store do not need. */
+struct plog;
+struct plog_appended;
+struct plog_mirrored;
+struct plog_producer;
 
 #define STORE_OWNER 1U /* disk_req.owner of the store's own requests */
 /* The newest version. A directory has version 1 until a batch needs more (lib/record/format.h). */

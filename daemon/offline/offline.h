@@ -6,6 +6,7 @@
 #ifndef TOPICFS_DAEMON_OFFLINE_H
 #define TOPICFS_DAEMON_OFFLINE_H
 
+#include "store/log/plog.h"
 #include "store/store.h"
 
 struct offline {

@@ -7,6 +7,7 @@
 
 #include "raft/metalog/metalog.h"
 #include "raft/metalog/quorum.h"
+#include "store/log/plog.h"
 
 struct metalog {
 	struct store *store;

@@ -24,6 +24,9 @@
 
 #include "store/store.h"
 
+struct copy_mark;
+struct plog_point;
+
 #define COPY_HEAD_LEN 40U
 #define COPY_WHOLE INT64_MIN
 

@@ -9,6 +9,7 @@
 #include "lib/base/log.h"
 #include "lib/io/disk.h"
 #include "raft/metalog/metalog.h"
+#include "store/log/plog.h"
 #include "tests/sim/lib/simdisk.h"
 
 #include <errno.h>

@@ -3,6 +3,7 @@
 #include "store/log/debt.h"
 #include "lib/base/buf.h"
 #include "lib/base/hash.h"
+#include "store/log/plog.h"
 #include "tests/lib/fixtures/fuzz.h"
 
 #include <stdlib.h>

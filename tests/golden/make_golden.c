@@ -14,6 +14,7 @@
 #include "lib/base/log.h"
 #include "lib/io/disk.h"
 #include "raft/metalog/metalog.h"
+#include "store/log/plog.h"
 #include "store/replica/copy.h"
 
 #include <errno.h>

@@ -1,5 +1,6 @@
 /* Writes the logs of a restored directory. */
 #include "daemon/tiering/backup/restore.h"
+#include "store/log/plog.h"
 
 #include <errno.h>
 

@@ -17,7 +17,10 @@
 #ifndef TOPICFS_STORE_PLOG_KEYS_H
 #define TOPICFS_STORE_PLOG_KEYS_H
 
-#include "store/log/plog.h"
+#include "lib/base/hash.h"
+#include "lib/record/batch.h"
+
+struct plog;
 
 /* The empty key is a key. Records without a key, and control records, are not indexed. */
 struct record_key {

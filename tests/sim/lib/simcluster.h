@@ -16,6 +16,7 @@
 #include "tests/sim/lib/simmount_fleet.h"
 
 #include "daemon/broker/broker.h"
+#include "store/log/plog.h"
 
 #define CLUSTER_PROGRAMS 40
 #define CLUSTER_TOPICS 2	     /* single-partition topics that retain every record */

@@ -6,6 +6,7 @@
 #ifndef TOPICFS_TESTS_SIMWORLD_H
 #define TOPICFS_TESTS_SIMWORLD_H
 
+#include "store/log/plog.h"
 #include "tests/sim/lib/simmount.h"
 
 #define WORLD_TOPICS 6

@@ -1,4 +1,5 @@
 #include "store/log/debt.h"
+#include "store/log/plog.h"
 
 #include <errno.h>
 #include <setjmp.h>
