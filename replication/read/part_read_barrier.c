@@ -125,6 +125,8 @@ int part_check_end(struct read_ctx *rc, struct be_partition *p)
 	r = all->has_no_quorum ? all->events.check_placement(all->events.ctx, p) : 0;
 	if (r)
 		return r == -EAGAIN ? hold(rc, all) : r;
+	if (part_far_lacks_write(p))
+		return -EHOSTUNREACH;
 	if (p->far)
 		return part_far_is_unconfirmed(p) && !part_source_can_ask(p) ? await_election(rc, p)
 									     : 0;

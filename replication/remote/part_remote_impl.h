@@ -39,6 +39,7 @@ struct part_far {
 	bool can_ask; /* part_source_can_ask(), as of the last check */
 	bool has_view;
 	bool is_confirmed;   /* the view came from another broker, in this leader epoch */
+	bool lacks_write;    /* part_far_lacks_write() */
 	uint64_t view_round; /* the round in which the view was requested */
 	struct part_view view;
 	struct part_size size;

@@ -484,6 +484,7 @@ static void take_view(struct part_far *far, const struct look_answer *a, uint64_
 	if (is_new)
 		drop_cache(far);
 	all->far_leaders += is_new;
+	far->lacks_write &= !has_risen;
 	far->view = view;
 	far->size = a->size;
 	far->has_view = true;
@@ -551,6 +552,8 @@ static void take_response(struct part_far *far, struct question *q, const struct
 		buf_reset(&q->data);
 	all->far_bytes += q->data.len;
 	take_view(far, a, q->round);
+	if (q->look.what == LOOK_VIEW)
+		far->lacks_write = a->v[0];
 	if (a->err == PART_AT_END && has_data(q) && q->look.what != LOOK_BYTES &&
 	    !take_gap(far, q, a)) {
 		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
@@ -622,6 +625,11 @@ bool part_far_has_ends(const struct be_partition *p)
 bool part_far_is_unconfirmed(const struct be_partition *p)
 {
 	return p->log && !p->far->is_confirmed;
+}
+
+bool part_far_lacks_write(const struct be_partition *p)
+{
+	return p->far && p->far->lacks_write;
 }
 
 int64_t part_far_end(const struct be_partition *p)

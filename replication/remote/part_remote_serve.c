@@ -271,6 +271,9 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 	if (part_sure_awaits(pr, k->promised_end) || !has_news(all, pr->part, k))
 		return;
 	a.err = look(&rc, pr->part, &k->look, a.v, &out);
+	/* The wait above has timed out. */
+	if (k->look.what == LOOK_VIEW)
+		a.v[0] = pr->seen < k->promised_end && part_has_promises(pr->part);
 	if (a.err == -EAGAIN)
 		prefetch(&rc, pr, k);
 	else if (a.err == -EBUSY)

@@ -479,6 +479,8 @@ bool part_far_miss_is_cold(const struct read_ctx *rc);
 bool part_far_is_slow(const struct be_partition *p);
 /* Whether the view of a lagging replica has not been confirmed by a current one. */
 bool part_far_is_unconfirmed(const struct be_partition *p);
+/* Whether the view ends before a write that the leader has acknowledged, but cannot commit. */
+bool part_far_lacks_write(const struct be_partition *p);
 /* The end of the view. Unlike part_view(), this does not start a watch for new records. */
 int64_t part_far_end(const struct be_partition *p);
 /* The remote versions of the calls in part.h. */

@@ -311,6 +311,31 @@ static void a_remote_reader_sees_a_write_that_was_just_synced(struct program *p)
 	}
 }
 
+/* The leader cannot commit an acknowledged write, so a broker without a replica finds no end. */
+static void a_remote_read_does_not_end_before_an_uncommitted_write(struct program *p)
+{
+	keep_replicas(p, 2);
+	open_followed(p, other, "", O_RDONLY);
+	MUST(p, program_read(p, 0) == 2);
+
+	const struct open_file file = program_put_aside(p);
+
+	fleet_slow_disk(&p->c->fleet.v[slow], 5000);
+	open_followed(p, healthy, "", O_WRONLY);
+	MUST(p, !program_write(p, "c\n", 2));
+	script_isolate(p->c, slow, true);
+	p->b = &p->c->fleet.v[other];
+	program_take_up(p, &file);
+	MUST(p, program_read(p, 2) == -EHOSTUNREACH);
+	open_followed(p, other, "@0..1", O_RDONLY);
+	MUST(p, program_read(p, 0) == 2);
+	fleet_slow_disk(&p->c->fleet.v[slow], 0);
+	script_isolate(p->c, slow, false);
+	program_take_up(p, &file);
+	UNTIL(p, program_read(p, 2) == 2);
+	MUST(p, !program_read(p, 4));
+}
+
 static void loader(struct program *p)
 {
 	for (unsigned i = 0; i < 40; i++)
@@ -363,6 +388,7 @@ static const struct script all[] = {
 	RULE(stat_waits_for_the_whole_lag_time, 3),
 	RULE(a_rejoined_broker_shows_no_old_end, 3),
 	RULE(a_remote_reader_sees_a_write_that_was_just_synced, 3),
+	RULE(a_remote_read_does_not_end_before_an_uncommitted_write, 3),
 	RULE(full_load_is_no_reason, 3),
 	RULE(slow_links_everywhere_are_no_reason, 3),
 	RULE(a_slow_drive_is_no_reason, 3),
