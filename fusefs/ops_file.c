@@ -545,7 +545,7 @@ void op_lseek(struct fs_req *req, struct handle *h)
 		h->ops->lseek(req->fs, req, h);
 		return;
 	}
-	if (h->part && (h->is_resumed || h->part->far) &&
+	if (h->part && (h->is_resumed || part_is_remote(h->part)) &&
 	    part_open(fs_reading(req, true), h->part, &why) == -EAGAIN) {
 		fs_redo(req);
 		return;

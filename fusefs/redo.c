@@ -188,10 +188,11 @@ static bool awaits_barrier(struct fs_req *req, const struct be_topic *topic, boo
 	struct ends e = { .parts = fs->parts, .topic = topic, .is_status = only_online };
 
 	/* The barrier skips a replica that is read remotely, which may have rejoined since. */
-	if ((req->attempts.is_sure && req->attempts.far_leaders == parts_far_leaders(fs->parts)) ||
+	if ((req->attempts.is_sure &&
+	     req->attempts.source_changes == parts_source_changes(fs->parts)) ||
 	    parts_are_sure(fs->parts, e.topic, e.is_status))
 		return false;
-	req->attempts.far_leaders = parts_far_leaders(fs->parts);
+	req->attempts.source_changes = parts_source_changes(fs->parts);
 	/* The retry skips the read barrier, so it waits only for records that are here now. */
 	req->attempts.is_sure = true;
 	fs_redo_after(req, wait_barrier, &e);

@@ -169,7 +169,7 @@ struct fs_attempts {
 	unsigned cnt; /* before the current one */
 	bool is_sure; /* the request has waited at the read barrier: fs_makes_sure() */
 	enum fs_turn turn;
-	uint64_t far_leaders;	   /* parts_far_leaders() when it reached the read barrier */
+	uint64_t source_changes;   /* parts_source_changes() when it reached the read barrier */
 	uint64_t closed_value_cnt; /* that of the mount when it first waited for a value, or 0 */
 	struct read_ctx read;	   /* see fs_reading() */
 };

@@ -15,8 +15,8 @@
 struct append_answer;
 struct append_head;
 struct disk;
-struct look;
-struct look_answer;
+struct query;
+struct query_answer;
 struct replica_answer;
 struct replica_fetch;
 struct replica_proposal;
@@ -70,9 +70,9 @@ struct part_events {
 	void (*claim)(void *ctx, struct be_partition *p, int32_t last_epoch, int64_t end);
 	/* Send a remote read request to a broker that has a replica, and send the response to
 	 * one. */
-	void (*look)(void *ctx, struct be_partition *p, uint32_t node, const struct look *l);
-	void (*seen)(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
-		     const void *data, size_t len);
+	void (*query)(void *ctx, struct be_partition *p, uint32_t node, const struct query *l);
+	void (*respond)(void *ctx, struct be_partition *p, uint32_t node,
+			const struct query_answer *a, const void *data, size_t len);
 	/* Gets the current metadata of a dormant partition. Returns false if there is none. */
 	bool (*placement)(void *ctx, const struct be_partition *p, struct replica_set *ret);
 	bool (*is_reachable)(void *ctx, uint32_t node);
@@ -95,9 +95,9 @@ struct part_events {
 	void (*trimmed)(void *ctx, struct be_partition *p, uint32_t node, int64_t start);
 	/* Ask another replica for the batch that is corrupt at this offset, and respond to such a
 	 * repair request. */
-	void (*lack)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
-	void (*mend)(void *ctx, struct be_partition *p, uint32_t node, const void *batches,
-		     size_t len);
+	void (*ask_repair)(void *ctx, struct be_partition *p, uint32_t node, int64_t offset);
+	void (*give_repair)(void *ctx, struct be_partition *p, uint32_t node, const void *batches,
+			    size_t len);
 };
 
 /* ---- Starting and stopping ---- */
@@ -170,16 +170,17 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 		    const void *data, size_t len);
 void part_on_answer(struct be_partition *p, const struct append_answer *a);
 /* Handle a remote read request, and its response. */
-void part_on_look(struct be_partition *p, uint32_t node, const struct look *l);
-void part_on_seen(struct be_partition *p, const struct look_answer *a, const void *data,
-		  size_t len);
+void part_on_query(struct be_partition *p, uint32_t node, const struct query *l);
+void part_on_response(struct be_partition *p, const struct query_answer *a, const void *data,
+		      size_t len);
 /* Handle another mount's request to delete the records before this offset, and a response. */
 void part_on_trim(struct be_partition *p, uint32_t node, int64_t offset);
 void part_on_trimmed(struct be_partition *p, uint32_t node, int64_t start);
 /* For a repair request: gets the offset up to which later tombstones have been removed, or 0. */
 MUST_CHECK int part_purged_end(struct be_partition *p, int64_t offset, int64_t *ret);
 /* Handle another replica's repair request, and the response to a repair request of this one. */
-void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t purged_end);
-void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, size_t len);
+void part_on_repair_query(struct be_partition *p, uint32_t node, int64_t offset,
+			  int64_t purged_end);
+void part_on_repair(struct be_partition *p, uint32_t node, const void *batches, size_t len);
 
 #endif

@@ -72,7 +72,7 @@ int parts_new(struct store *s, struct disk *d, const struct part_events *events,
 	all->lease.since_ms = LEASE_UNUSED;
 	all->lease.release_ms = INT64_MAX;
 	list_init(&all->trimmings);
-	list_init(&all->fars);
+	list_init(&all->remotes);
 	list_init(&all->deferred);
 	list_init(&all->cursor_loads);
 	list_init(&all->cursor_pauses);
@@ -136,8 +136,8 @@ const struct part_view *part_view(struct be_partition *p)
 {
 	const struct plog *log = p->log;
 
-	if (p->far)
-		return part_far_view(p);
+	if (p->remote)
+		return part_remote_view(p);
 	if (!log)
 		return &p->view;
 	p->view.start = log->start_offset;
@@ -148,8 +148,8 @@ const struct part_view *part_view(struct be_partition *p)
 	if (p->replica) {
 		p->view.start = MAX(p->view.start, p->replica->missed_trim.offset);
 		p->view.start_pos = MAX(p->view.start_pos, p->replica->missed_trim.pos);
-		p->view.end = MAX(p->replica->seen, p->view.start);
-		p->view.end_pos = MAX(p->replica->seen_pos, p->view.start_pos);
+		p->view.end = MAX(p->replica->visible, p->view.start);
+		p->view.end_pos = MAX(p->replica->visible_pos, p->view.start_pos);
 	}
 	if (p->tier)
 		part_tier_view(p, &p->view);
@@ -238,8 +238,8 @@ int part_open_now(struct read_ctx *rc, struct be_partition *p, struct be_why *wh
 	struct plog *log = NULL;
 	int r;
 
-	if (p->far && !part_far_has_ends(p))
-		return part_far_open(rc, p, why);
+	if (p->remote && !part_remote_has_ends(p))
+		return part_remote_open(rc, p, why);
 	if (p->is_open)
 		return 0;
 	if (p->topic->deleted)
@@ -266,12 +266,12 @@ void parts_settle_disk(const struct parts *all)
 
 int part_open_fresh(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
-	return p->far ? part_far_open(rc, p, why) : part_open_now(rc, p, why);
+	return p->remote ? part_remote_open(rc, p, why) : part_open_now(rc, p, why);
 }
 
 int part_open_to_append(struct be_partition *p, struct be_why *why)
 {
-	return p->far ? 0 : part_open_now(READ_NOW, p, why);
+	return p->remote ? 0 : part_open_now(READ_NOW, p, why);
 }
 
 /* Reports the error of the last open once. The next call tries to open the log again. */
@@ -317,8 +317,8 @@ int part_open(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
 	int r;
 
-	if (p->far)
-		return part_far_open(rc, p, why);
+	if (p->remote)
+		return part_remote_open(rc, p, why);
 	r = p->is_open ? 0 : part_open_log(rc, p, why);
 	if (r || !p->must_resume)
 		return r;
@@ -383,7 +383,7 @@ int part_open_all(struct read_ctx *rc, struct be_topic *t)
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		if (t->parts[i]->far && part_open(rc, t->parts[i], &why) == -EAGAIN)
+		if (t->parts[i]->remote && part_open(rc, t->parts[i], &why) == -EAGAIN)
 			r = -EAGAIN;
 	return part_open_logs(rc, t) ? -EAGAIN : r;
 }
@@ -561,7 +561,7 @@ void part_fini(struct be_partition *p)
 	part_drop_placeholders(p);
 	part_replica_free(p->replica, -ESTALE);
 	p->replica = NULL;
-	part_far_free(p);
+	part_remote_free(p);
 	part_once_forget(p);
 	part_tier_free(p);
 	part_flush_free(p);
@@ -607,15 +607,15 @@ void part_delete(struct be_partition *p)
 
 bool part_has_ends(struct be_partition *p)
 {
-	if (p->far)
-		return part_far_has_ends(p);
+	if (p->remote)
+		return part_remote_has_ends(p);
 	if (!p->is_open && !p->has_asked) {
 		p->has_ends = store_ends(p->topic->all->store, p->topic->home, p->topic->id,
 					 p->number, &p->view.start, &p->view.end);
 		p->has_asked = true;
 		if (p->has_ends && p->tier) {
 			part_tier_view(p, &p->view);
-			p->view.end = MAX(p->view.end, part_remote(p)->end);
+			p->view.end = MAX(p->view.end, part_uploaded(p)->end);
 		}
 	}
 	return p->is_open || p->has_ends;
@@ -666,7 +666,7 @@ int part_fetch(struct read_ctx *rc, struct parts *all, struct completion *token)
 		waiters = rc->part->opening ? &rc->part->opening->waiters : NULL;
 		break;
 	case MISS_REMOTE:
-		waiters = part_far_waiters(rc);
+		waiters = part_remote_waiters(rc);
 		break;
 	case MISS_BUCKET:
 		waiters = tier_cache_waiters(all->cache);

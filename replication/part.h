@@ -404,19 +404,24 @@ bool parts_are_rejoining(const struct parts *all);
 /* False if no controller was heard for broker.session.timeout.ms, and then until this broker has
  * applied the metadata that it missed. */
 bool parts_have_quorum(const struct parts *all);
+/* Whether reads go to another broker, because this one has no replica or a lagging one. */
+static inline bool part_is_remote(const struct be_partition *p)
+{
+	return p->remote;
+}
 /* Whether all brokers that could serve the partition are down, so that reads would wait. When one
  * returns, readers are woken as if the end had risen. */
 bool part_is_away(const struct be_partition *p);
 /* A counter that rises when a remote partition is found to have a new leader, which may have lost
  * the end of the log. It also rises when reads move to or from a local replica. */
-uint64_t parts_far_leaders(const struct parts *all);
+uint64_t parts_source_changes(const struct parts *all);
 /* The leader epoch of a remote partition; no record in its view has a higher one. -1 if the epoch
  * is unknown or the partition is read locally. */
-int32_t part_far_epoch(const struct be_partition *p);
+int32_t part_remote_epoch(const struct be_partition *p);
 /* Finds how far a remote log still has the records that it had before `offset` in the given epoch.
  * Returns -EAGAIN, or -ENODATA if the view does not reach that far yet. */
-MUST_CHECK enum read_verdict part_far_kept(struct read_ctx *rc, struct be_partition *p,
-					   int64_t offset, int32_t epoch, int64_t *ret);
+MUST_CHECK enum read_verdict part_remote_kept(struct read_ctx *rc, struct be_partition *p,
+					      int64_t offset, int32_t epoch, int64_t *ret);
 /* The leader epoch of a single broker. The setter applies to logs that are opened later, and
  * part_adopt_epoch() to an open one. */
 int32_t parts_epoch(const struct parts *all);
@@ -452,9 +457,9 @@ void part_delete(struct be_partition *p);
  * From then on the view starts at the extent's start, and records below the local log start are
  * read from the bucket. NULL: there are none. The extent is copied. Can fail with -ENOMEM.
  */
-MUST_CHECK int part_on_remote(struct be_partition *p, const struct tier_extent *extent);
-/* The extent of the last part_on_remote(), or NULL. */
-const struct tier_extent *part_remote(const struct be_partition *p);
+MUST_CHECK int part_on_uploaded(struct be_partition *p, const struct tier_extent *extent);
+/* The extent of the last part_on_uploaded(), or NULL. */
+const struct tier_extent *part_uploaded(const struct be_partition *p);
 /* Sets the function behind part_is_quarantined(), which may be NULL. */
 void parts_set_quarantine(struct parts *all,
 			  bool (*is_quarantined)(const struct be_partition *p, struct be_why *why));

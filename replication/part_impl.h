@@ -104,8 +104,8 @@ struct part_stored {
  * loading, with APPEND_OVERTAKING if an earlier append of the sender must come first, and as
  * ORIGIN_IDEMPOTENT does. May block.
  */
-MUST_CHECK enum append_verdict part_once_look(struct be_partition *p, const struct append_head *h,
-					      struct part_stored *ret, struct be_why *why);
+MUST_CHECK enum append_verdict part_once_check(struct be_partition *p, const struct append_head *h,
+					       struct part_stored *ret, struct be_why *why);
 /* Clears *stored if its records only have the same sequence numbers as these. May block. */
 MUST_CHECK int part_once_verify(struct be_partition *p, const struct append_head *h,
 				const struct part_payload *what, struct part_stored *stored);

@@ -208,8 +208,8 @@ static void send_requests(struct parts *all, const struct trim_entry *e)
 	const struct replica_set *s = &pr->r.set;
 	struct be_why why;
 
-	if (pr->part->far)
-		(void)!part_far_open(READ_NOW, pr->part, &why);
+	if (pr->part->remote)
+		(void)!part_remote_open(READ_NOW, pr->part, &why);
 	apply_trim(pr, e->offset);
 	for (unsigned i = 0; i < s->cnt; i++)
 		if (s->v[i].node != pr->r.self && (s->v[i].node == s->leader || is_awaited(e, i)))

@@ -104,12 +104,12 @@ struct parts {
 		bool is_in_flight;
 	} confirmations;
 	/* For part_remote_read.c. */
-	struct list fars;     /* remote partitions that are in use */
-	uint64_t round;	      /* number of the current round, from 1 */
-	size_t far_bytes;     /* size of the cached responses */
-	uint64_t far_leaders; /* parts_far_leaders() */
-	uint64_t look_id;     /* ID of the last remote read request */
-	unsigned looking_cnt; /* for part_remote_serve.c: pending requests from other brokers */
+	struct list remotes;	 /* remote partitions that are in use */
+	uint64_t round;		 /* number of the current round, from 1 */
+	size_t remote_bytes;	 /* size of the cached responses */
+	uint64_t source_changes; /* parts_source_changes() */
+	uint64_t query_id;	 /* ID of the last remote read request */
+	unsigned query_cnt;	 /* for part_remote_serve.c: pending requests from other brokers */
 	/* For part_cursor.c. The times are monotonic. */
 	struct list cursor_loads, cursor_pauses;
 	struct timers *timers; /* borrowed; for flush settings and cursors with `wake` */

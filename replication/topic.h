@@ -143,7 +143,7 @@ static inline bool topic_is_consumable(const struct be_topic *t)
 struct opening;	     /* part.c */
 struct part_replica; /* part_replica.h */
 struct sequences;
-struct part_far;
+struct part_remote;
 struct part_flush;
 
 /* Every broker has one for each partition of the cluster, so it must stay small. */
@@ -176,7 +176,7 @@ struct be_partition {
 	struct opening *opening;      /* the recovery in progress, or NULL */
 	char *open_why;		      /* owned; the message for open_err, or NULL */
 	struct part_replica *replica; /* owned; NULL if no other broker has a replica */
-	struct part_far *far;	      /* owned; remote read state, or NULL if reads are local */
+	struct part_remote *remote;   /* owned; remote read state, or NULL if reads are local */
 	struct part_tier *tier;	      /* owned; NULL unless the bucket has records */
 	struct part_flush *flush;    /* owned; NULL unless a flush setting has applied to the log */
 	int64_t first_offset;	     /* of the records appended in this run */

@@ -164,7 +164,7 @@ static int get_tombstone(struct read_ctx *rc, struct pending_erase *e, const uin
 	erased_key_identify(&e->key, key, len);
 	if (p->is_mirror)
 		return find_tombstone(rc, e, (struct record_key){ key, rec.key_len }, why);
-	r = p->far ? 0 : part_open(rc, p, why);
+	r = part_is_remote(p) ? 0 : part_open(rc, p, why);
 	if (!r && part_delays_appends(rc, p->topic, p))
 		return -EAGAIN;
 	return r ?: part_append(p, PART_RECORDS(&rec, 1), NULL, NULL, &e->tombstone, why)

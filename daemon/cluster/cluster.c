@@ -360,10 +360,10 @@ static void dispatch(struct cluster *c, struct peer *p, const struct wire_messag
 	case WIRE_CLAIM:
 	case WIRE_TRIM:
 	case WIRE_TRIMMED:
-	case WIRE_LOOK:
-	case WIRE_SEEN:
-	case WIRE_LACK:
-	case WIRE_MEND:
+	case WIRE_QUERY:
+	case WIRE_RESULT:
+	case WIRE_DAMAGE:
+	case WIRE_REPAIR:
 	case WIRE_MOVE:
 		parts_on_message(c, p->node, m);
 		break;

@@ -25,7 +25,7 @@ bool mounts_may_say(const struct peer *p, const struct wire_message *m)
 	switch (m->kind) {
 	case WIRE_STATE:
 	case WIRE_APPEND:
-	case WIRE_LOOK:
+	case WIRE_QUERY:
 	case WIRE_TRIM:
 		return true;
 	case WIRE_RAFT:

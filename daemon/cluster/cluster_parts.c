@@ -120,20 +120,20 @@ static void send_log_end(void *ctx, struct be_partition *p, int32_t last_epoch, 
 }
 
 static void send_read_request(void *ctx, struct be_partition *p, uint32_t node,
-			      const struct look *l)
+			      const struct query *l)
 {
 	struct cluster *c = cluster_of(ctx);
 
-	wire_put_look(&c->out, address_of(c, p), l);
+	wire_put_query(&c->out, address_of(c, p), l);
 	cluster_send(c, node);
 }
 
 static void send_read_response(void *ctx, struct be_partition *p, uint32_t node,
-			       const struct look_answer *a, const void *data, size_t len)
+			       const struct query_answer *a, const void *data, size_t len)
 {
 	struct cluster *c = cluster_of(ctx);
 
-	wire_put_seen(&c->out, address_of(c, p), a);
+	wire_put_result(&c->out, address_of(c, p), a);
 	cluster_send_with(c, node, data, len);
 }
 
@@ -160,7 +160,7 @@ static void send_repair_request(void *ctx, struct be_partition *p, uint32_t node
 
 	if (part_purged_end(p, offset, &purged_end))
 		return;
-	wire_put_lack(&c->out, address_of(c, p), offset, purged_end);
+	wire_put_damage(&c->out, address_of(c, p), offset, purged_end);
 	cluster_send(c, node);
 }
 
@@ -169,7 +169,7 @@ static void send_repair_response(void *ctx, struct be_partition *p, uint32_t nod
 {
 	struct cluster *c = cluster_of(ctx);
 
-	wire_put_mend(&c->out, address_of(c, p), stamp_of(c, p));
+	wire_put_repair(&c->out, address_of(c, p), stamp_of(c, p));
 	cluster_send_with(c, node, batches, len);
 }
 
@@ -234,7 +234,7 @@ void parts_tell_moves(struct cluster *c)
 static bool is_stale_copy(const struct cluster *c, const struct be_partition *p,
 			  const struct wire_message *m)
 {
-	return (m->kind == WIRE_RECORDS || m->kind == WIRE_MEND) && m->len && uses_stamps(c, p) &&
+	return (m->kind == WIRE_RECORDS || m->kind == WIRE_REPAIR) && m->len && uses_stamps(c, p) &&
 	       part_may_restore_erased(p, m->kind == WIRE_RECORDS ? m->answer.end : 0, m->stamp);
 }
 
@@ -262,14 +262,14 @@ void parts_on_message(struct cluster *c, uint32_t node, const struct wire_messag
 		part_on_trim(p, node, m->trim);
 	else if (m->kind == WIRE_TRIMMED)
 		part_on_trimmed(p, node, m->trim);
-	else if (m->kind == WIRE_LOOK)
-		part_on_look(p, node, &m->look);
-	else if (m->kind == WIRE_SEEN)
-		part_on_seen(p, &m->seen, m->data, m->len);
-	else if (m->kind == WIRE_LACK)
-		part_on_lack(p, node, m->lack, m->purged_end);
-	else if (m->kind == WIRE_MEND)
-		part_on_mend(p, node, m->data, m->len);
+	else if (m->kind == WIRE_QUERY)
+		part_on_query(p, node, &m->query);
+	else if (m->kind == WIRE_RESULT)
+		part_on_response(p, &m->result, m->data, m->len);
+	else if (m->kind == WIRE_DAMAGE)
+		part_on_repair_query(p, node, m->damaged_off, m->purged_end);
+	else if (m->kind == WIRE_REPAIR)
+		part_on_repair(p, node, m->data, m->len);
 	else if (m->kind == WIRE_MOVE)
 		part_on_move(p, m->move.bytes, m->move.of_bytes);
 }
@@ -447,12 +447,12 @@ void cluster_part_events(struct part_events *events)
 	events->send = send_append;
 	events->answer = send_append_response;
 	events->claim = send_log_end;
-	events->look = send_read_request;
-	events->seen = send_read_response;
+	events->query = send_read_request;
+	events->respond = send_read_response;
 	events->trim = send_trim;
 	events->trimmed = send_trimmed;
-	events->lack = send_repair_request;
-	events->mend = send_repair_response;
+	events->ask_repair = send_repair_request;
+	events->give_repair = send_repair_response;
 	events->propose = send_propose;
 	events->confirm = confirm;
 	events->placement = get_placement;

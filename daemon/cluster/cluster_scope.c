@@ -48,13 +48,13 @@ static bool may_use_topic(struct cluster *c, const struct id_scope *scope, const
 	return v->is_allowed;
 }
 
-static bool may_look(struct cluster *c, const struct id_scope *scope, const struct be_topic *t,
-		     enum look_what what)
+static bool may_query(struct cluster *c, const struct id_scope *scope, const struct be_topic *t,
+		      enum query_kind what)
 {
 	/* Every user can find the ends of all partitions in `metrics`. */
-	if (what == LOOK_VIEW || may_use_topic(c, scope, t, ACL_READ, MAY_READ))
+	if (what == QUERY_VIEW || may_use_topic(c, scope, t, ACL_READ, MAY_READ))
 		return true;
-	return what != LOOK_BYTES && what != LOOK_BATCHES && !look_is_by_key(what) &&
+	return what != QUERY_BYTES && what != QUERY_BATCHES && !query_is_by_key(what) &&
 	       may_use_topic(c, scope, t, ACL_DESCRIBE, MAY_SEARCH);
 }
 
@@ -67,8 +67,8 @@ static bool restrict_partition(struct cluster *c, const struct id_scope *scope,
 		return false;
 	if (m->kind == WIRE_TRIM)
 		return !t->internal && may_use_topic(c, scope, t, ACL_DELETE, MAY_OWN);
-	if (m->kind == WIRE_LOOK) {
-		m->look.is_denied = !may_look(c, scope, t, m->look.what);
+	if (m->kind == WIRE_QUERY) {
+		m->query.is_denied = !may_query(c, scope, t, m->query.what);
 		return true;
 	}
 	m->append.is_restricted = true;
@@ -195,7 +195,7 @@ bool scope_restrict(struct cluster *c, const struct id_scope *scope, struct wire
 	buf_reset(&c->rewritten);
 	switch (m->kind) {
 	case WIRE_APPEND:
-	case WIRE_LOOK:
+	case WIRE_QUERY:
 	case WIRE_TRIM:
 		return restrict_partition(c, scope, m);
 	case WIRE_PROPOSE:

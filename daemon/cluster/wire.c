@@ -440,17 +440,17 @@ void wire_put_offset(struct buf *b, enum wire_kind kind, const struct wire_parti
 	buf_put_le64(b, (uint64_t)offset);
 }
 
-void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset,
-		   int64_t purged_end)
+void wire_put_damage(struct buf *b, const struct wire_partition *p, int64_t offset,
+		     int64_t purged_end)
 {
-	wire_put_offset(b, WIRE_LACK, p, offset);
+	wire_put_offset(b, WIRE_DAMAGE, p, offset);
 	if (purged_end)
 		buf_put_le64(b, (uint64_t)purged_end);
 }
 
-void wire_put_mend(struct buf *b, const struct wire_partition *p, uint64_t stamp)
+void wire_put_repair(struct buf *b, const struct wire_partition *p, uint64_t stamp)
 {
-	buf_put_u8(b, WIRE_MEND);
+	buf_put_u8(b, WIRE_REPAIR);
 	put_stamped(b, p, stamp);
 }
 
@@ -487,39 +487,39 @@ static void get_remote(struct cursor *c, struct remote_head *ret)
 		c->err = -EBADMSG;
 }
 
-void wire_put_look(struct buf *b, const struct wire_partition *p, const struct look *l)
+void wire_put_query(struct buf *b, const struct wire_partition *p, const struct query *l)
 {
-	buf_put_u8(b, WIRE_LOOK);
+	buf_put_u8(b, WIRE_QUERY);
 	put_partition(b, p);
 	buf_put_u8(b, (uint8_t)l->what);
 	buf_put_le64(b, l->id);
 	buf_put_le64(b, (uint64_t)l->end);
 	for (unsigned i = 0; i < ARRAY_CNT(l->v); i++)
 		buf_put_le64(b, (uint64_t)l->v[i]);
-	if (!look_is_by_key(l->what))
+	if (!query_is_by_key(l->what))
 		return;
 	buf_put_word16(b, (struct word){ (const char *)l->key.data, l->key.len });
 }
 
 /* The key borrows the cursor's bytes. */
-static void get_look(struct cursor *c, struct look *ret)
+static void get_query(struct cursor *c, struct query *ret)
 {
-	ret->what = (enum look_what)cur_get_u8(c);
+	ret->what = (enum query_kind)cur_get_u8(c);
 	ret->id = cur_get_le64(c);
 	ret->end = (int64_t)cur_get_le64(c);
 	for (unsigned i = 0; i < ARRAY_CNT(ret->v); i++)
 		ret->v[i] = (int64_t)cur_get_le64(c);
 	ret->is_denied = false;
-	ret->key.len = look_is_by_key(ret->what) ? cur_get_le16(c) : 0;
+	ret->key.len = query_is_by_key(ret->what) ? cur_get_le16(c) : 0;
 	ret->key.data = cur_get(c, ret->key.len);
-	if (ret->what >= LOOK_WHAT_CNT ||
-	    ret->key.len > (ret->what == LOOK_KEY_LIST ? KEY_NAME_MAX : PART_KEY_LEN_MAX))
+	if (ret->what >= QUERY_KIND_CNT ||
+	    ret->key.len > (ret->what == QUERY_KEY_LIST ? KEY_NAME_MAX : PART_KEY_LEN_MAX))
 		c->err = -EBADMSG;
 }
 
-void wire_put_seen(struct buf *b, const struct wire_partition *p, const struct look_answer *a)
+void wire_put_result(struct buf *b, const struct wire_partition *p, const struct query_answer *a)
 {
-	buf_put_u8(b, WIRE_SEEN);
+	buf_put_u8(b, WIRE_RESULT);
 	put_partition(b, p);
 	buf_put_le64(b, a->id);
 	buf_put_le32(b, (uint32_t)a->err);
@@ -538,7 +538,7 @@ void wire_put_seen(struct buf *b, const struct wire_partition *p, const struct l
 	buf_put_word8(b, word_of(a->sentence));
 }
 
-static void get_seen(struct cursor *c, struct look_answer *ret)
+static void get_result(struct cursor *c, struct query_answer *ret)
 {
 	ret->id = cur_get_le64(c);
 	ret->err = (int32_t)cur_get_le32(c);
@@ -708,10 +708,10 @@ bool wire_next_unfit(struct cursor *c, struct wire_partition *ret, uint8_t *ret_
 static bool has_data(enum wire_kind kind)
 {
 	return kind == WIRE_PROPOSE || kind == WIRE_RECORDS || kind == WIRE_APPEND ||
-	       kind == WIRE_REMOTE || kind == WIRE_SEEN || kind == WIRE_PEER || kind == WIRE_MEND ||
-	       kind == WIRE_KAFKA || kind == WIRE_LINKS || kind == WIRE_RELAY ||
-	       kind == WIRE_FORWARDED || kind == WIRE_SIZES || kind == WIRE_UNFIT ||
-	       kind == WIRE_COMPRESSED;
+	       kind == WIRE_REMOTE || kind == WIRE_RESULT || kind == WIRE_PEER ||
+	       kind == WIRE_REPAIR || kind == WIRE_KAFKA || kind == WIRE_LINKS ||
+	       kind == WIRE_RELAY || kind == WIRE_FORWARDED || kind == WIRE_SIZES ||
+	       kind == WIRE_UNFIT || kind == WIRE_COMPRESSED;
 }
 
 static int get_of_partition(struct cursor *c, struct wire_message *ret)
@@ -738,20 +738,20 @@ static int get_of_partition(struct cursor *c, struct wire_message *ret)
 	case WIRE_TRIMMED:
 		get_offset(c, &ret->trim);
 		return 0;
-	case WIRE_LACK:
-		get_offset(c, &ret->lack);
+	case WIRE_DAMAGE:
+		get_offset(c, &ret->damaged_off);
 		ret->purged_end = 0;
 		if (cur_left(c))
 			get_purged_end(c, &ret->purged_end);
 		return 0;
-	case WIRE_MEND:
+	case WIRE_REPAIR:
 		get_stamp(c, ret);
 		return 0;
-	case WIRE_LOOK:
-		get_look(c, &ret->look);
+	case WIRE_QUERY:
+		get_query(c, &ret->query);
 		return 0;
-	case WIRE_SEEN:
-		get_seen(c, &ret->seen);
+	case WIRE_RESULT:
+		get_result(c, &ret->result);
 		return 0;
 	case WIRE_MOVE:
 		ret->move.bytes = cur_get_le64(c);

@@ -32,11 +32,11 @@ enum wire_kind {
 	WIRE_CLAIM,	 /* to the controller: the log end of a leaderless partition */
 	WIRE_TRIM,	 /* to a replica: delete the records before an offset */
 	WIRE_REMOTE,	 /* forwarded requests and responses: fusefs/forward/remote.h */
-	WIRE_LOOK,	 /* to a replica: a remote read request */
-	WIRE_SEEN,	 /* the response to WIRE_LOOK */
+	WIRE_QUERY,	 /* to a replica: a remote read request */
+	WIRE_RESULT,	 /* the response to WIRE_QUERY */
 	WIRE_PEER,	 /* to a newly connected peer: a broker's address */
-	WIRE_LACK,	 /* to another replica: a repair request for a corrupt batch */
-	WIRE_MEND,	 /* the response to WIRE_LACK */
+	WIRE_DAMAGE,	 /* to another replica: a repair request for a corrupt batch */
+	WIRE_REPAIR,	 /* the response to WIRE_DAMAGE */
 	WIRE_MOVE,	 /* from a partition's leader: reassignment progress */
 	WIRE_REMOVED,	 /* to a removed broker that may not know of its removal */
 	WIRE_KAFKA,	 /* to all peers: the address of this broker's Kafka gateway */
@@ -133,25 +133,25 @@ struct wire_message {
 		struct raft_message raft;
 	};
 	struct wire_partition part; /* for messages about a partition */
-	uint64_t stamp; /* in WIRE_RECORDS and WIRE_MEND: the sender's metadata index, or 0 */
+	uint64_t stamp; /* in WIRE_RECORDS and WIRE_REPAIR: the sender's metadata index, or 0 */
 	struct replica_fetch fetch;
 	struct replica_answer answer;
 	struct append_head append;
 	struct append_answer appended;
 	struct wire_claim claim;
-	int64_t trim;	    /* the requested log start; in WIRE_TRIMMED, the current one */
-	int64_t lack;	    /* the offset of the corrupt batch */
-	int64_t purged_end; /* in WIRE_LACK; see part_purged_end() */
+	int64_t trim;	     /* the requested log start; in WIRE_TRIMMED, the current one */
+	int64_t damaged_off; /* the offset of the corrupt batch */
+	int64_t purged_end;  /* in WIRE_DAMAGE; see part_purged_end() */
 	struct remote_head remote;
-	struct look look;
-	struct look_answer seen;
+	struct query query;
+	struct query_answer result;
 	uint32_t peer; /* a node ID */
 	struct wire_relay relay;
 	struct forwarded forwarded;
 	struct wire_move move;
 	uint8_t unfit;	  /* an enum part_unfit that applies to all replicas of the sender */
 	uint64_t removed; /* the metadata index that the notice is based on */
-	/* PROPOSE: the command; RECORDS, MEND: batches; APPEND: lines or records; SEEN: the
+	/* PROPOSE: the command; RECORDS, REPAIR: batches; APPEND: lines or records; RESULT: the
 	 * requested data; PEER, KAFKA: an address; LINKS: see wire_find_link(); RELAY: the
 	 * message; FORWARDED: the request, or the body of the response; SIZES: see
 	 * wire_next_size(); UNFIT: see wire_next_unfit() */
@@ -185,9 +185,9 @@ void wire_put_appended(struct buf *b, const struct wire_partition *p,
 void wire_put_claim(struct buf *b, const struct wire_partition *p, const struct wire_claim *c);
 /* The data follows. */
 void wire_put_remote(struct buf *b, const struct remote_head *h);
-void wire_put_look(struct buf *b, const struct wire_partition *p, const struct look *l);
+void wire_put_query(struct buf *b, const struct wire_partition *p, const struct query *l);
 /* The data follows. */
-void wire_put_seen(struct buf *b, const struct wire_partition *p, const struct look_answer *a);
+void wire_put_result(struct buf *b, const struct wire_partition *p, const struct query_answer *a);
 void wire_put_move(struct buf *b, const struct wire_partition *p, const struct wire_move *m);
 void wire_put_removed(struct buf *b, uint64_t index);
 /* The address follows. */
@@ -218,10 +218,10 @@ bool wire_next_unfit(struct cursor *c, struct wire_partition *ret, uint8_t *ret_
 /* For WIRE_TRIM and WIRE_TRIMMED. */
 void wire_put_offset(struct buf *b, enum wire_kind kind, const struct wire_partition *p,
 		     int64_t offset);
-void wire_put_lack(struct buf *b, const struct wire_partition *p, int64_t offset,
-		   int64_t purged_end);
+void wire_put_damage(struct buf *b, const struct wire_partition *p, int64_t offset,
+		     int64_t purged_end);
 /* Batches follow. */
-void wire_put_mend(struct buf *b, const struct wire_partition *p, uint64_t stamp);
+void wire_put_repair(struct buf *b, const struct wire_partition *p, uint64_t stamp);
 
 MUST_CHECK int wire_get(const void *data, size_t len, struct wire_message *ret);
 

@@ -93,7 +93,7 @@ static int find_partition(struct pass *x, struct fetch_entry *e, struct be_parti
 	if (!p)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	/* Waiting for such a partition would delay the others. */
-	if (p->far && !part_end_is(p, END_FRESH))
+	if (part_is_remote(p) && !part_end_is(p, END_FRESH))
 		return ERROR_NOT_LEADER;
 	err = request_open(x->request, p, &why);
 	if (err)
@@ -128,7 +128,7 @@ static int check_past_end(struct pass *x, struct fetch_entry *e)
 	if (!part_is_replicated(p))
 		return ERROR_OFFSET_OUT_OF_RANGE;
 	/* The high watermark is about to get there. */
-	if (e->offset <= part_known_end(p) || (!p->far && e->offset <= part_written(p)))
+	if (e->offset <= part_known_end(p) || (!part_is_remote(p) && e->offset <= part_written(p)))
 		return ERROR_NONE;
 	if (e->doubt && r->err)
 		return await_step(x, e, DOUBT_NONE, r->err);
@@ -229,7 +229,7 @@ static bool is_fenced(const struct pass *x, const struct fetch_entry *e, int32_t
 	if (part_state(e->part) == PART_ONLINE) {
 		int32_t current = request_leader_epoch(x->request, e->part);
 
-		epoch = e->part->far ? MAX(epoch, current) : current;
+		epoch = part_is_remote(e->part) ? MAX(epoch, current) : current;
 	}
 	return e->epoch >= 0 && epoch > e->epoch;
 }

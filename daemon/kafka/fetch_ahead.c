@@ -39,7 +39,8 @@ void fetch_ahead_plan(struct fetch *f, const struct fetch_entry *e, int64_t offs
 {
 	struct fetch_ahead *a = &f->ahead;
 
-	if (a->pause_cnt || a->cnt == SOCKET_PIECES_MAX || offset >= e->end || e->part->far)
+	if (a->pause_cnt || a->cnt == SOCKET_PIECES_MAX || offset >= e->end ||
+	    part_is_remote(e->part))
 		return;
 	if (!a->pieces)
 		a->pieces = calloc(SOCKET_PIECES_MAX, sizeof(*a->pieces));
@@ -112,7 +113,7 @@ static bool put_piece(const struct fetch *f, struct fetch_piece *piece, size_t m
 	size_t start = out->len;
 	int err;
 
-	if (!p || !p->is_open || p->far)
+	if (!p || !p->is_open || part_is_remote(p))
 		return false;
 	err = fetch_records(&rc, f, p, piece->offset, max, false, out, &piece->got);
 	/* The data is then probably in the page cache when the client asks for it. */

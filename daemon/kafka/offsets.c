@@ -48,7 +48,7 @@ static int open_partition(struct request *r, struct be_partition *p, enum part_s
 	if (!p)
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
 	/* A remote partition in a bad state could delay the request's other partitions. */
-	if (!p->far || part_state(p) <= worst)
+	if (!part_is_remote(p) || part_state(p) <= worst)
 		err = request_open(r, p, &why);
 	if (err)
 		return err == -EAGAIN ? AGAIN : request_error(err);
@@ -116,7 +116,7 @@ static bool is_supported(int64_t ts_ms, int16_t version)
 /* Leaves *ret unchanged if the bucket has no records. */
 static void find_tiered(struct be_partition *p, int64_t ts_ms, struct found *ret)
 {
-	const struct tier_extent *e = part_remote(p);
+	const struct tier_extent *e = part_uploaded(p);
 
 	if (!e || e->start == e->end)
 		return;
@@ -132,7 +132,7 @@ static int check_remote_end(struct request *r, struct be_partition *p)
 	struct batch_epochs last;
 	int err;
 
-	if (!p->far || part_end_is(p, END_COMPLETE))
+	if (!part_is_remote(p) || part_end_is(p, END_COMPLETE))
 		return ERROR_NONE;
 	err = v->end > v->start ? part_epochs(&r->read, p, v->end - 1, &last) : PART_AT_END;
 	if (err && err != PART_AT_END)
@@ -244,11 +244,11 @@ static int find_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t e
 			  struct found *ret)
 {
 	int64_t lo = part_view(p)->start, end = part_view(p)->end, hi = end;
-	const struct tier_extent *remote = part_remote(p);
+	const struct tier_extent *remote = part_uploaded(p);
 
 	*ret = (struct found){ .offset = end, .epoch = epoch };
 	/* Clients ask after each failover. The search must not download records without need. */
-	if (remote && !p->far) {
+	if (remote && !part_is_remote(p)) {
 		int32_t last;
 		int r = part_epoch_end(rc, p, epoch, &last, &hi);
 
@@ -284,7 +284,7 @@ static int find_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t e
  * them would take the lower end for a truncation. */
 static bool may_end_later(struct be_partition *p, int64_t end)
 {
-	return p->replica && !p->far && !part_is_led(p) && end == part_view(p)->end &&
+	return p->replica && !part_is_remote(p) && !part_is_led(p) && end == part_view(p)->end &&
 	       end < part_written(p);
 }
 

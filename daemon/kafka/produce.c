@@ -333,7 +333,7 @@ static void keep_original(const struct append *a, const struct intake *in, struc
 	const struct original_key key = intake_key(p, end);
 	bool is_fetched = !list_is_empty(&p->fetchers);
 
-	if (!c || p->far || done->is_stamped || done->offset != end ||
+	if (!c || part_is_remote(p) || done->is_stamped || done->offset != end ||
 	    part_written(p) != end + in->head.cnt)
 		return;
 	if (!in->original.len && is_fetched && !may_stay_bare(a, in))
@@ -460,13 +460,13 @@ static bool find_partition(struct append *a, const struct be_topic *t, int error
 	}
 	*why.text = 0;
 	/* An append needs no view of a remote log. */
-	err = p->far ? 0 : request_open(a->request, p, &why);
+	err = part_is_remote(p) ? 0 : request_open(a->request, p, &why);
 	if (err == -EAGAIN)
 		return false;
 	produce_fail(a->part, err ? request_error(err) : ERROR_NONE, why.text);
 	a->partition = err ? NULL : p;
 	a->topic = t->serial;
-	a->part->log_start = err || p->far ? -1 : part_view(p)->start;
+	a->part->log_start = err || part_is_remote(p) ? -1 : part_view(p)->start;
 	return true;
 }
 

@@ -291,7 +291,7 @@ int request_open(struct request *r, struct be_partition *p, struct be_why *why)
 {
 	int err;
 
-	if (!p->is_open && !p->far && r->open_cnt++ >= OPENS_MAX)
+	if (!p->is_open && !part_is_remote(p) && r->open_cnt++ >= OPENS_MAX)
 		return -EAGAIN;
 	err = part_open(&r->read, p, why);
 	if (err == -EAGAIN)

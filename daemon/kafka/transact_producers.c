@@ -300,7 +300,7 @@ static int find_idempotent(struct request *r, int32_t number, unsigned *scan_cnt
 	p = err ? NULL : topic_partition(t, number);
 	if (!p)
 		return err ? err : ERROR_UNKNOWN_TOPIC_OR_PARTITION;
-	if (p->far || p->is_elsewhere)
+	if (part_is_remote(p) || p->is_elsewhere)
 		return ask_leader(r, p);
 	err = request_open(r, p, &why);
 	if (err)

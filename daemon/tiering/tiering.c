@@ -174,7 +174,7 @@ void tiering_part_events(struct part_events *events)
 /* Passes the extent in the metadata to the partition's readers and to its log. */
 static void publish(struct tiering *all, struct be_partition *p)
 {
-	int r = part_on_remote(p, &tier_remote(all, p)->extent);
+	int r = part_on_uploaded(p, &tier_remote(all, p)->extent);
 
 	/* As in metadata_apply(), running out of memory stops the process. */
 	ASSERT(!r);

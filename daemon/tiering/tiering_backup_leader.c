@@ -17,7 +17,7 @@ static void choose_end(struct tiering *all, struct tier_part *tp)
 	tp->backup.round = all->leading.round;
 	tp->backup.end = part_written(tp->part);
 	tp->flush_to = MAX(tp->flush_to, tp->backup.end);
-	if (tier_extent_has_manifest(part_remote(tp->part)))
+	if (tier_extent_has_manifest(part_uploaded(tp->part)))
 		tier_want_repair(all, tp, -1, false);
 	tier_schedule(all, tp, 0);
 }
@@ -32,7 +32,7 @@ static enum outcome advance(struct tiering *all, struct tier_part *tp)
 		return PENDING;
 	if (tp->backup.round != all->leading.round)
 		choose_end(all, tp);
-	if (tier_is_repairing(tp) || part_remote(p)->end < tp->backup.end)
+	if (tier_is_repairing(tp) || part_uploaded(p)->end < tp->backup.end)
 		return PENDING;
 	return tier_has_losses(tp) ? LOST : UPLOADED;
 }

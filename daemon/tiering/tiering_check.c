@@ -31,7 +31,7 @@ bool tier_has_losses(const struct tier_part *tp)
 	const struct tier_loss *v = (const void *)tp->repair.losses.data;
 	const size_t cnt = tp->repair.losses.len / sizeof(*v);
 
-	return cnt && v[cnt - 1].end > part_remote(tp->part)->start;
+	return cnt && v[cnt - 1].end > part_uploaded(tp->part)->start;
 }
 
 bool tier_is_suspect(const struct buf *suspects, int64_t range)
@@ -138,7 +138,7 @@ const struct tier_job_kind job_check = { "check the uploaded records", LANE_STOR
 
 static bool has_unchecked(struct tiering *all, struct tier_part *tp)
 {
-	const struct tier_extent *e = part_remote(tp->part);
+	const struct tier_extent *e = part_uploaded(tp->part);
 
 	if (!part_has_log(tp->part) || !part_is_leader(tp->part) || e->start == e->end)
 		return false;

@@ -18,7 +18,7 @@ static bool is_behind(const struct tier_part *tp)
 	const struct be_partition *p = tp->part;
 	int64_t end = MIN(tp->awaited_to, part_has_log(p) ? part_committed_end(p) : INT64_MAX);
 
-	return !p->is_elsewhere && p->topic->tiering->uploads && part_remote(p)->end < end;
+	return !p->is_elsewhere && p->topic->tiering->uploads && part_uploaded(p)->end < end;
 }
 
 static bool can_upload(const struct tiering *all, const struct tier_part *tp)
@@ -51,7 +51,7 @@ static unsigned count_lagging(const struct tiering *all)
 		struct be_partition *p = LIST_ENTRY(pos, struct tier_part, check.link)->part;
 
 		cnt += !p->is_elsewhere && p->topic->tiering->uploads &&
-		       (p->far || !part_end_is(p, END_FRESH));
+		       (part_is_remote(p) || !part_end_is(p, END_FRESH));
 	}
 	return cnt;
 }
@@ -63,7 +63,7 @@ void flush_on_notice(struct tiering *all)
 		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
 
 		tp->flush_to = part_written(tp->part);
-		if (tp->flush_to > part_remote(tp->part)->end)
+		if (tp->flush_to > part_uploaded(tp->part)->end)
 			tier_schedule(all, tp, 0);
 	}
 }

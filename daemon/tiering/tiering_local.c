@@ -30,7 +30,7 @@ static void evict(struct tier_job *j)
 
 	to = part_evictable_end(j->part, to);
 	/* The store has every record that is evicted. */
-	ERGO(to, to <= part_remote(j->part)->end);
+	ERGO(to, to <= part_uploaded(j->part)->end);
 	r = to ? part_evict(j->part, to) : 0;
 	if (!r)
 		tp->raised_to = MAX(tp->raised_to, to);
@@ -237,7 +237,7 @@ const struct tier_job_kind job_resume = { "recover the partition", LANE_STORE,
 
 static void on_trimmed(struct tier_job *j)
 {
-	const struct tier_extent *e = part_remote(j->part);
+	const struct tier_extent *e = part_uploaded(j->part);
 
 	if (e->start <= j->tp->expire_to)
 		report_expired(j, e, j->tp->expires_by_size);

@@ -251,15 +251,15 @@ static int read_end(struct read_ctx *rc, struct be_partition *p, int64_t *ret)
 	struct be_why why;
 	int r = 0;
 
-	if (p->far)
+	if (part_is_remote(p))
 		r = part_refresh(rc, p);
 	else if (!part_must_resume(p) && !part_end_is(p, END_KNOWN))
 		r = part_open(rc, p, &why);
 	if (r == -EAGAIN)
 		return r;
 	*ret = INT64_MAX;
-	if (r || !part_end_is(p, END_FRESH) || (p->far && !part_end_is(p, END_COMPLETE)) ||
-	    !part_end_is(p, END_KNOWN))
+	if (r || !part_end_is(p, END_FRESH) ||
+	    (part_is_remote(p) && !part_end_is(p, END_COMPLETE)) || !part_end_is(p, END_KNOWN))
 		return 0;
 	*ret = MAX(part_known_end(p), part_written(p));
 	if (*ret <= part_view(p)->start)

@@ -242,7 +242,7 @@ static bool is_cold(const struct be_topic *t)
 	int64_t cold_cnt = 0, local_cnt = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
-		const struct tier_extent *remote = part_remote(t->parts[i]);
+		const struct tier_extent *remote = part_uploaded(t->parts[i]);
 		int64_t start = part_log(t->parts[i]).start;
 
 		local_cnt += part_written(t->parts[i]) - start;

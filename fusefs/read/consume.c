@@ -639,7 +639,7 @@ static int consume_ask(struct read_ctx *rc, struct fs *fs, struct handle *h, siz
 {
 	struct be_why why;
 
-	if (!fs->remote || (h->part && !h->part->far))
+	if (!fs->remote || (h->part && !part_is_remote(h->part)))
 		return 0;
 	if (h->mode == READ_PLAIN && off + size <= part_view(h->part)->end_pos)
 		return 0;

@@ -500,8 +500,8 @@ static int find_kept(struct read_ctx *rc, const struct give *g, int64_t *ret)
 
 	if (r || g->next <= part_view(p)->start)
 		return r;
-	r = p->far ? part_far_kept(rc, p, g->next, g->epoch, ret)
-		   : part_find_lost(rc, p, g->next, g->epoch, ret);
+	r = part_is_remote(p) ? part_remote_kept(rc, p, g->next, g->epoch, ret)
+			      : part_find_lost(rc, p, g->next, g->epoch, ret);
 	if (r && r != -ENODATA)
 		return r;
 	return *ret >= g->next && part_view(p)->end < g->next ? -ENODATA : 0;

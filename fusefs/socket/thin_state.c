@@ -249,7 +249,8 @@ static bool may_search(struct client *c, const struct where *w)
 /* Looking at a remote partition makes this broker follow it. */
 static void put_end(struct be_partition *p, bool may_follow, struct buf *out)
 {
-	const bool is_known = p->far ? may_follow : p->is_open || part_end_is(p, END_KNOWN);
+	const bool is_known =
+		part_is_remote(p) ? may_follow : p->is_open || part_end_is(p, END_KNOWN);
 
 	buf_put_le64(out, is_known ? (uint64_t)part_view(p)->end : 0);
 }

@@ -314,7 +314,7 @@ static void renew(struct watches *all, struct watch *w)
 		return;
 	for (uint32_t i = partition < WATCH_DIRECTORY ? partition : 0;
 	     i < t->part_cnt && i <= partition; i++)
-		if (t->parts[i]->far)
+		if (part_is_remote(t->parts[i]))
 			part_view(t->parts[i]);
 }
 

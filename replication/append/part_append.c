@@ -323,7 +323,7 @@ static int append_once(struct be_partition *p, const struct part_payload *what,
 		return part_check_resumed(p, why);
 	part_put_numbers(p, from, &h);
 	do
-		r = part_once_look(p, &h, &stored, why);
+		r = part_once_check(p, &h, &stored, why);
 	while (r == -EAGAIN);
 	if (!r && stored.is_restored)
 		r = part_once_verify(p, &h, what, &stored);

@@ -371,7 +371,8 @@ static void set_condition(struct be_partition *p, struct pending_append *s,
 		s->first_epoch = -1;
 		return;
 	}
-	s->known_end = MAX(p->far ? part_far_end(p) : p->replica->seen, p->replica->acked_end);
+	s->known_end =
+		MAX(p->remote ? part_remote_end(p) : p->replica->visible, p->replica->acked_end);
 	p->replica->conditional_sequence = sequence_add(numbers.sequence, s->head.cnt);
 }
 

@@ -39,7 +39,7 @@ static struct parts *all_of(const struct part_replica *pr)
 
 /* ---- Admission checks ---- */
 
-void part_replica_look_at_disk(struct part_replica *pr)
+void part_replica_check_disk(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
 
@@ -72,7 +72,7 @@ int part_replica_check(const struct be_partition *p, struct be_why *why)
 	unsigned insync;
 	int err;
 
-	part_replica_look_at_disk(p->replica);
+	part_replica_check_disk(p->replica);
 	err = replica_check(r, &insync);
 	if (err == -EROFS)
 		snprintf(why->text, sizeof(why->text),
@@ -208,7 +208,7 @@ static int check_key(struct part_replica *pr, const struct append_head *h, const
 		r = d.recs ? part_common_key(d.recs, h->cnt, &key, why) : -EBADMSG;
 	/* A new leader may still have the view of another broker. */
 	if (!r)
-		r = pr->part->far ? -EAGAIN : compare_key(pr, key, h->expected_off, why);
+		r = pr->part->remote ? -EAGAIN : compare_key(pr, key, h->expected_off, why);
 	free(d.recs);
 	/* An earlier attempt may be the conflict, or may have been deleted since. Only a newest
 	 * record at the expected offset proves that there was none. */
@@ -238,7 +238,7 @@ static int serve_claim(struct part_replica *pr, const struct append_head *h, str
 	int r = q.op <= CLAIM_TAKE || h->is_denied ? admit(pr, h, why) : 0;
 
 	if (!r && q.op == CLAIM_TAKE)
-		r = pr->part->far ? -EAGAIN : compare_key(pr, key, 0, why);
+		r = pr->part->remote ? -EAGAIN : compare_key(pr, key, 0, why);
 	/* A creator that loses stores nothing, so the leader saves itself the confirmation. */
 	if (r)
 		return r == APPEND_TOO_EARLY ? APPEND_CONFLICT : r;
@@ -308,7 +308,7 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 		*ret_end = r ? -1 : 0;
 		return r;
 	}
-	r = part_once_look(pr->part, h, &stored, why);
+	r = part_once_check(pr->part, h, &stored, why);
 	if (!r && stored.is_restored)
 		r = verify_retry(pr, h, data, len, &stored);
 	if (!r && stored.cnt < h->cnt)

@@ -435,8 +435,8 @@ static int check_restored(struct be_partition *p, const struct append_head *h,
 	return r == -ENOENT ? 0 : r;
 }
 
-enum append_verdict part_once_look(struct be_partition *p, const struct append_head *h,
-				   struct part_stored *ret, struct be_why *why)
+enum append_verdict part_once_check(struct be_partition *p, const struct append_head *h,
+				    struct part_stored *ret, struct be_why *why)
 {
 	int r = load(p);
 

@@ -106,7 +106,7 @@ int part_import_start(struct be_partition *p, int32_t epoch, int64_t offset, str
 
 int part_source_epoch(struct read_ctx *rc, struct be_partition *p, int32_t *ret)
 {
-	const struct tier_extent *e = part_remote(p);
+	const struct tier_extent *e = part_uploaded(p);
 	const int64_t end = p->log->next_offset;
 	struct batch_epochs last;
 	int32_t epoch;

@@ -35,7 +35,7 @@ void part_set_erasures(struct be_partition *p, struct erased_keys keys)
 	p->erased_end = MAX(p->erased_end, keys.end);
 	p->topic->erasure.change_cnt++;
 	/* The copies that readers still hold will not be filtered once the erasure has ended. */
-	part_far_discard(p);
+	part_remote_discard(p);
 	if (p->log)
 		store_withdraw_segments(p->log);
 }
@@ -171,7 +171,7 @@ int64_t part_hidden_end(const struct be_partition *p)
 	if (!p->erasures)
 		return 0;
 	/* While another broker is down, an erasure stays pending although this log is rewritten. */
-	if (!p->far && p->log && p->log->erased_index >= p->erasures->keys.index &&
+	if (!p->remote && p->log && p->log->erased_index >= p->erasures->keys.index &&
 	    (!p->tier || p->view.start >= p->log->start_offset))
 		return 0;
 	return p->erasures->keys.end;

@@ -353,7 +353,7 @@ static void scan(struct part_expiry *e)
 		arm(e, &e->scan, 1);
 		return;
 	}
-	if (p->far || p->must_resume || key_log_check(p) || store_steady_ms(all->store) <= 0 ||
+	if (p->remote || p->must_resume || key_log_check(p) || store_steady_ms(all->store) <= 0 ||
 	    !watch(e)) {
 		arm(e, &e->scan, RETRY_MS);
 		return;

@@ -246,14 +246,14 @@ int key_item_decode(struct cursor *c, struct key_record *room, struct key_item *
 	return c->err || kind > ITEM_RECORD || ret->name.len > KEY_NAME_MAX ? -EBADMSG : 0;
 }
 
-static int put_items(struct be_partition *p, const struct part_view *v, const struct look *l,
+static int put_items(struct be_partition *p, const struct part_view *v, const struct query *l,
 		     struct buf *out, int64_t ret[3])
 {
 	const uint64_t work_max = plog_work(p->log) + 4 * (uint64_t)WORK_MAX;
 	struct key_listing at = { .prefix = { l->key.data, MIN((size_t)l->v[1], l->key.len) },
 				  .after = l->key,
-				  .has_after = l->v[2] & LOOK_LIST_AFTER,
-				  .wants_records = l->v[2] & LOOK_LIST_RECORDS,
+				  .has_after = l->v[2] & QUERY_LIST_AFTER,
+				  .wants_records = l->v[2] & QUERY_LIST_RECORDS,
 				  .end = l->v[0] };
 
 	ret[0] = ret[1] = ret[2] = 0;
@@ -266,7 +266,7 @@ static int put_items(struct be_partition *p, const struct part_view *v, const st
 		if (r)
 			return ret[0] || ret[2] ? 0 : r;
 		if (ret[2] && item.batch &&
-		    out->len + record_stored_len(item.batch->recs) > LOOK_BYTES_MAX)
+		    out->len + record_stored_len(item.batch->recs) > QUERY_BYTES_MAX)
 			break;
 		ret[1] = (int64_t)out->len;
 		put_item(out, &item);
@@ -276,7 +276,7 @@ static int put_items(struct be_partition *p, const struct part_view *v, const st
 	return 0;
 }
 
-static int put_records(struct be_partition *p, const struct part_view *v, const struct look *l,
+static int put_records(struct be_partition *p, const struct part_view *v, const struct query *l,
 		       struct buf *out, int64_t *ret_next)
 {
 	const uint64_t work_max = plog_work(p->log) + WORK_MAX;
@@ -287,7 +287,7 @@ static int put_records(struct be_partition *p, const struct part_view *v, const 
 	for (unsigned i = 0; i < RECORDS_MAX && plog_work(p->log) < work_max; i++) {
 		const struct batch *b;
 		int64_t end = v->end;
-		const int r = l->what == LOOK_KEY_RECORDS
+		const int r = l->what == QUERY_KEY_RECORDS
 				      ? key_log_next(p, v, l->key, *ret_next, &b)
 				      : key_log_scan(p, v, l->key, *ret_next, &b, &end);
 
@@ -298,7 +298,7 @@ static int put_records(struct be_partition *p, const struct part_view *v, const 
 		/* Return the records found so far. The next request gets the error. */
 		if (r)
 			return i ? 0 : r;
-		if (i && out->len + record_stored_len(b->recs) > LOOK_BYTES_MAX)
+		if (i && out->len + record_stored_len(b->recs) > QUERY_BYTES_MAX)
 			break;
 		put_record(out, b);
 		*ret_next = b->head.base_offset + 1;
@@ -330,16 +330,16 @@ static int put_hash(void *ctx, const struct batch_head *head, const struct recor
 				       (struct word){ (const char *)rec->key,
 						      MIN((size_t)rec->key_len, w->prefix_len) });
 	}
-	return w->next == w->end || w->out->len >= LOOK_BYTES_MAX ||
+	return w->next == w->end || w->out->len >= QUERY_BYTES_MAX ||
 	       (ends_batch && plog_work(w->log) >= w->work_max);
 }
 
-static int put_hashes(struct be_partition *p, const struct part_view *v, const struct look *l,
+static int put_hashes(struct be_partition *p, const struct part_view *v, const struct query *l,
 		      struct buf *out, int64_t *ret_next)
 {
 	const int64_t offset = l->v[0];
 	struct hash_walk w = { .log = p->log,
-			       .has_prefixes = l->what == LOOK_KEY_PREFIXES,
+			       .has_prefixes = l->what == QUERY_KEY_PREFIXES,
 			       .prefix_len = MIN((size_t)l->v[1], (size_t)PART_KEY_LEN_MAX),
 			       .out = out,
 			       .work_max = plog_work(p->log) + WORK_MAX,
@@ -356,21 +356,21 @@ static int put_hashes(struct be_partition *p, const struct part_view *v, const s
 	return *ret_next > offset ? 0 : r;
 }
 
-int key_log_look(struct be_partition *p, const struct part_view *v, const struct look *l,
-		 int64_t ret[3], struct buf *out)
+int key_log_query(struct be_partition *p, const struct part_view *v, const struct query *l,
+		  int64_t ret[3], struct buf *out)
 {
 	const struct batch *b;
 	int r = key_log_check(p);
 
 	if (r)
 		return r;
-	if (l->what == LOOK_KEY_BACK)
+	if (l->what == QUERY_KEY_BACK)
 		return key_log_back(p, v, l->key, l->v[0], l->v[1], ret);
-	if (l->what == LOOK_KEY_LIST)
+	if (l->what == QUERY_KEY_LIST)
 		return put_items(p, v, l, out, ret) ?: buf_err(out);
-	if (look_has_records(l->what))
+	if (query_has_records(l->what))
 		return put_records(p, v, l, out, &ret[0]) ?: buf_err(out);
-	if (l->what == LOOK_KEY_HASHES || l->what == LOOK_KEY_PREFIXES)
+	if (l->what == QUERY_KEY_HASHES || l->what == QUERY_KEY_PREFIXES)
 		return put_hashes(p, v, l, out, &ret[0]) ?: buf_err(out);
 	r = key_log_last(p, v, l->key, INT64_MAX, &b);
 	if (!r)

@@ -36,13 +36,13 @@ MUST_CHECK int key_log_scan(struct be_partition *p, const struct part_view *v,
 			    struct record_key prefix, int64_t offset, const struct batch **ret,
 			    int64_t *ret_end);
 
-/* Serves a request for which look_is_by_key() is true. */
-MUST_CHECK int key_log_look(struct be_partition *p, const struct part_view *v, const struct look *l,
-			    int64_t ret[3], struct buf *out);
+/* Serves a request for which query_is_by_key() is true. */
+MUST_CHECK int key_log_query(struct be_partition *p, const struct part_view *v,
+			     const struct query *l, int64_t ret[3], struct buf *out);
 /* Decodes the first record at or after `offset` in a response, and borrows its bytes. Fails with
  * PART_AT_END or -EBADMSG. */
 MUST_CHECK int key_record_find(const struct buf *response, int64_t offset, struct key_record *ret);
-/* Decodes an item of a response to LOOK_KEY_LIST, and borrows its bytes. Fails with -EBADMSG. */
+/* Decodes an item of a response to QUERY_KEY_LIST, and borrows its bytes. Fails with -EBADMSG. */
 MUST_CHECK int key_item_decode(struct cursor *c, struct key_record *room, struct key_item *ret);
 
 /*

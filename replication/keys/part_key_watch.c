@@ -23,7 +23,7 @@
 
 /* What must stay the same for the scan to continue. */
 struct scan_basis {
-	int32_t epoch, far_epoch;
+	int32_t epoch, remote_epoch;
 	uint64_t life;
 	bool is_readable, is_remote, is_away;
 };
@@ -52,10 +52,10 @@ struct key_watches {
 static struct scan_basis basis_of(const struct be_partition *p)
 {
 	return (struct scan_basis){ .epoch = part_leader_epoch(p),
-				    .far_epoch = part_far_epoch(p),
+				    .remote_epoch = part_remote_epoch(p),
 				    .life = p->topic->life,
 				    .is_readable = p->is_open && !key_log_check(p),
-				    .is_remote = p->far,
+				    .is_remote = p->remote,
 				    .is_away = part_is_away(p) };
 }
 
@@ -109,7 +109,7 @@ static void check_basis(struct key_watches *s)
 			make_due(LIST_ENTRY(pos, struct part_key_watch, link));
 	}
 	if (!p->was_truncated && v->end >= s->scanned && now.epoch == was.epoch &&
-	    now.far_epoch == was.far_epoch && now.life == was.life &&
+	    now.remote_epoch == was.remote_epoch && now.life == was.life &&
 	    now.is_readable == was.is_readable && now.is_remote == was.is_remote &&
 	    now.is_away == was.is_away)
 		return;
@@ -158,21 +158,21 @@ static int match(struct key_watches *s, const struct buf *hashes, int64_t next)
 	return 0;
 }
 
-static int scan_remotely(struct key_watches *s, const struct look *l)
+static int scan_remotely(struct key_watches *s, const struct query *l)
 {
 	struct question *q = NULL;
-	int r = part_wake(s->part) ?: part_far_ask(&s->read, s->part->far, l, &q);
+	int r = part_wake(s->part) ?: part_remote_ask(&s->read, s->part->remote, l, &q);
 
 	if (r != -EAGAIN)
 		s->read.since = 0;
 	if (!r)
 		r = match(s, &q->data, q->answer.v[0]);
 	if (q)
-		part_far_forget(s->part->far, q);
+		part_remote_forget(s->part->remote, q);
 	return r;
 }
 
-static int scan_locally(struct key_watches *s, const struct look *l)
+static int scan_locally(struct key_watches *s, const struct query *l)
 {
 	WORK_ON_LOG(s->part->log);
 	int64_t results[3];
@@ -182,7 +182,7 @@ static int scan_locally(struct key_watches *s, const struct look *l)
 	buf_init(&hashes);
 	s->read = (struct read_ctx){ .may_block = s->miss_cnt >= DISK_MISSES_MAX };
 	r = READ_STORE(&s->read, s->part,
-		       key_log_look(s->part, part_view(s->part), l, results, &hashes));
+		       key_log_query(s->part, part_view(s->part), l, results, &hashes));
 	s->miss_cnt = r == -EAGAIN ? s->miss_cnt + 1 : 0;
 	if (!r)
 		r = match(s, &hashes, results[0]);
@@ -223,10 +223,10 @@ static void on_turn(struct completion *token, int err, const struct be_why *why)
 	}
 	check_basis(s);
 	if (must_scan(s)) {
-		const struct look l = { .what = s->len_cnt ? LOOK_KEY_PREFIXES : LOOK_KEY_HASHES,
-					.v = { s->scanned,
-					       s->len_cnt ? s->lens[s->len_cnt - 1].len : 0 } };
-		const int r = s->part->far ? scan_remotely(s, &l) : scan_locally(s, &l);
+		const struct query l = { .what = s->len_cnt ? QUERY_KEY_PREFIXES : QUERY_KEY_HASHES,
+					 .v = { s->scanned,
+						s->len_cnt ? s->lens[s->len_cnt - 1].len : 0 } };
+		const int r = s->part->remote ? scan_remotely(s, &l) : scan_locally(s, &l);
 
 		if (r == -EAGAIN)
 			s->is_waiting =

@@ -19,41 +19,41 @@ static int local_result(struct read_ctx *rc, int err)
 	return err == -EBUSY ? read_misses(rc, MISS_HELD) : err;
 }
 
-static int decode(struct part_far *far, const struct question *q, int64_t offset,
+static int decode(struct part_remote *remote, const struct question *q, int64_t offset,
 		  const struct batch **ret)
 {
-	const int r = key_record_find(&q->data, offset, &far->key_record);
+	const int r = key_record_find(&q->data, offset, &remote->key_record);
 
-	far->decoded.work++;
-	*ret = &far->key_record.batch;
+	remote->decoded.work++;
+	*ret = &remote->key_record.batch;
 	if (r != -EBADMSG)
 		return r;
-	snprintf(far->fault, sizeof(far->fault), "a replica has sent a malformed record");
+	snprintf(remote->fault, sizeof(remote->fault), "a replica has sent a malformed record");
 	return -EIO;
 }
 
-static int next_remotely(struct read_ctx *rc, struct be_partition *p, enum look_what what,
+static int next_remotely(struct read_ctx *rc, struct be_partition *p, enum query_kind what,
 			 struct record_key key, int64_t offset, const struct batch **ret,
 			 int64_t *ret_end)
 {
-	struct part_far *far = p->far;
+	struct part_remote *remote = p->remote;
 
-	if (far->has_view && offset < far->view.start)
+	if (remote->has_view && offset < remote->view.start)
 		return PART_DELETED;
-	for (*ret_end = offset; !far->has_view || *ret_end < far->view.end;) {
-		const struct look l = { .what = what, .v = { *ret_end }, .key = key };
+	for (*ret_end = offset; !remote->has_view || *ret_end < remote->view.end;) {
+		const struct query l = { .what = what, .v = { *ret_end }, .key = key };
 		struct question *q;
-		int r = part_far_ask(rc, far, &l, &q);
+		int r = part_remote_ask(rc, remote, &l, &q);
 
 		/* The responses for the offsets that were passed need not stay in the cache. */
 		if (r)
-			return r == -EAGAIN && what == LOOK_PREFIX_RECORDS && *ret_end > offset
+			return r == -EAGAIN && what == QUERY_PREFIX_RECORDS && *ret_end > offset
 				       ? -EINPROGRESS
 				       : r;
-		r = decode(far, q, *ret_end, ret);
-		if (r ? r != PART_AT_END : (*ret)->head.base_offset < far->view.end)
+		r = decode(remote, q, *ret_end, ret);
+		if (r ? r != PART_AT_END : (*ret)->head.base_offset < remote->view.end)
 			return r;
-		*ret_end = MIN(q->to, far->view.end);
+		*ret_end = MIN(q->to, remote->view.end);
 		if (q->to == q->answer.view.end && q->round >= read_since(rc, p->topic->all))
 			break;
 	}
@@ -67,8 +67,8 @@ enum read_verdict part_key_batch(struct read_ctx *rc, struct be_partition *p, st
 
 	if (r)
 		return r;
-	if (p->far)
-		return next_remotely(rc, p, LOOK_KEY_RECORDS, key, offset, ret, ret_end);
+	if (p->remote)
+		return next_remotely(rc, p, QUERY_KEY_RECORDS, key, offset, ret, ret_end);
 	*ret_end = MAX(offset, part_view(p)->end);
 	return local_result(rc, READ_STORE(rc, p, key_log_next(p, part_view(p), key, offset, ret)));
 }
@@ -81,8 +81,8 @@ enum read_verdict part_prefix_batch(struct read_ctx *rc, struct be_partition *p,
 
 	if (r)
 		return r;
-	if (p->far)
-		return next_remotely(rc, p, LOOK_PREFIX_RECORDS, prefix, offset, ret, ret_end);
+	if (p->remote)
+		return next_remotely(rc, p, QUERY_PREFIX_RECORDS, prefix, offset, ret, ret_end);
 	return local_result(
 		rc, READ_STORE(rc, p, key_log_scan(p, part_view(p), prefix, offset, ret, ret_end)));
 }
@@ -94,22 +94,22 @@ enum read_verdict part_key_list(struct read_ctx *rc, struct be_partition *p,
 
 	if (r)
 		return r;
-	if (p->far)
-		return part_far_list(rc, p, l, ret);
+	if (p->remote)
+		return part_remote_list(rc, p, l, ret);
 	return local_result(rc, READ_STORE(rc, p, key_log_list(p, part_view(p), l, ret)));
 }
 
 enum read_verdict part_key_last(struct read_ctx *rc, struct be_partition *p, struct record_key key,
 				const struct batch **ret)
 {
-	const struct look l = { .what = LOOK_KEY_LAST, .key = key };
+	const struct query l = { .what = QUERY_KEY_LAST, .key = key };
 	const int r = begin(p, key);
 	struct question *q;
 
 	if (r)
 		return r;
-	if (p->far)
-		return part_far_ask(rc, p->far, &l, &q) ?: decode(p->far, q, 0, ret);
+	if (p->remote)
+		return part_remote_ask(rc, p->remote, &l, &q) ?: decode(p->remote, q, 0, ret);
 	return local_result(rc,
 			    READ_STORE(rc, p, key_log_last(p, part_view(p), key, INT64_MAX, ret)));
 }
@@ -117,16 +117,16 @@ enum read_verdict part_key_last(struct read_ctx *rc, struct be_partition *p, str
 enum read_verdict part_key_back(struct read_ctx *rc, struct be_partition *p, struct record_key key,
 				int64_t offset, int64_t n, int64_t *ret_offset, int64_t *ret_cnt)
 {
-	const struct look l = { .what = LOOK_KEY_BACK, .v = { offset, n }, .key = key };
+	const struct query l = { .what = QUERY_KEY_BACK, .v = { offset, n }, .key = key };
 	struct question *q = NULL;
 	int64_t found[2] = { 0 };
 	int r = begin(p, key);
 
 	if (!r)
-		r = p->far ? part_far_ask(rc, p->far, &l, &q)
-			   : local_result(rc, READ_STORE(rc, p,
-							 key_log_back(p, part_view(p), key, offset,
-								      n, found)));
+		r = p->remote ? part_remote_ask(rc, p->remote, &l, &q)
+			      : local_result(rc, READ_STORE(rc, p,
+							    key_log_back(p, part_view(p), key,
+									 offset, n, found)));
 	if (r)
 		return r;
 	*ret_offset = q ? q->answer.v[0] : found[0];

@@ -247,7 +247,7 @@ bool part_may_repair(const struct be_partition *p)
 /* A remote view that is known stays current, because it is watched while it is used. */
 static int open_log(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
-	if (p->far)
+	if (p->remote)
 		return p->is_dormant || !part_has_ends(p) ? part_open(rc, p, why) : 0;
 	if (p->is_open)
 		return 0;
@@ -257,7 +257,7 @@ static int open_log(struct read_ctx *rc, struct be_partition *p, struct be_why *
 /* Fails with PART_AT_END if the view may end before records that are committed. */
 static int confirm_end(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
-	int r = p->far ? part_open(rc, p, why) : 0;
+	int r = p->remote ? part_open(rc, p, why) : 0;
 
 	if (r)
 		return r;
@@ -291,7 +291,7 @@ static enum part_result read_batch(struct part_cursor *c, int64_t end, struct pa
 	int r = get(part_cursor_ctx(c), c->part, c->offset, &b);
 
 	/* A device may deliver at the second attempt what it has failed to read. */
-	if (r == PART_CORRUPT && !c->part->far && c->offset >= part_local_start(c->part))
+	if (r == PART_CORRUPT && !c->part->remote && c->offset >= part_local_start(c->part))
 		r = get(part_cursor_ctx(c), c->part, c->offset, &b);
 	if (r == PART_CORRUPT)
 		return pass_damage(c, end, ret);

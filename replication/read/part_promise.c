@@ -14,7 +14,7 @@ void part_flush_promise(struct part_flush *f)
 bool part_has_promises(const struct be_partition *p)
 {
 	if (p->replica)
-		return !p->is_dormant && p->replica->seen < p->replica->r.promised;
+		return !p->is_dormant && p->replica->visible < p->replica->r.promised;
 	return p->flush && !list_is_empty(&p->flush->unsynced);
 }
 

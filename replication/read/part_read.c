@@ -20,14 +20,14 @@
 static int64_t end_of(const struct be_partition *p)
 {
 	if (p->replica)
-		return p->replica->seen;
+		return p->replica->visible;
 	return p->is_hidden || p->shows_synced ? p->view.end : INT64_MAX;
 }
 
 static uint64_t end_pos_of(const struct be_partition *p)
 {
 	if (p->replica)
-		return p->replica->seen_pos;
+		return p->replica->visible_pos;
 	return p->is_hidden || p->shows_synced ? p->view.end_pos : UINT64_MAX;
 }
 
@@ -39,7 +39,7 @@ static uint64_t end_pos_of(const struct be_partition *p)
 /* The reader, if the partition is tiered and read on this broker. */
 static struct tier_reader *reader_of(struct be_partition *p)
 {
-	if (!p->tier || p->far)
+	if (!p->tier || p->remote)
 		return NULL;
 	p->tier->has_fault = false;
 	return &p->tier->reader;
@@ -64,30 +64,30 @@ static bool is_cold_pos(struct be_partition *p, uint64_t pos)
 /* Whether the local log is known to be a part of the log that the remote view describes. */
 static bool shares_records(const struct be_partition *p)
 {
-	return p->log && part_matched_epoch(p) >= part_far_epoch(p);
+	return p->log && part_matched_epoch(p) >= part_remote_epoch(p);
 }
 
 /* A lagging replica is read remotely, except for the committed records that both logs have. */
 static bool is_remote_offset(struct be_partition *p, int64_t offset)
 {
-	return p->far &&
+	return p->remote &&
 	       (!shares_records(p) || offset < MAX(p->log->start_offset, part_view(p)->start) ||
 		offset >= MIN(end_of(p), part_view(p)->end));
 }
 
 static bool is_remote_pos(struct be_partition *p, uint64_t pos)
 {
-	return p->far &&
+	return p->remote &&
 	       (!shares_records(p) || pos < MAX(p->log->start_pos, part_view(p)->start_pos) ||
 		pos >= MIN(end_pos_of(p), part_view(p)->end_pos));
 }
 
 /* A remote read with a single result. */
-static int query_remote(struct read_ctx *rc, struct be_partition *p, enum look_what what, int64_t a,
-			int64_t b, int64_t *ret)
+static int query_remote(struct read_ctx *rc, struct be_partition *p, enum query_kind what,
+			int64_t a, int64_t b, int64_t *ret)
 {
 	int64_t v[5] = { a, b }, results[3] = { 0 };
-	int r = part_far_look(rc, p, what, v, results);
+	int r = part_remote_query(rc, p, what, v, results);
 
 	if (!r)
 		*ret = results[0];
@@ -99,7 +99,7 @@ enum read_verdict part_pos_of(struct read_ctx *rc, struct be_partition *p, int64
 {
 	/* The local log also knows where its last record ends. */
 	if (is_remote_offset(p, offset) && is_remote_offset(p, offset - 1))
-		return query_remote(rc, p, LOOK_POS_OF, offset, 0, (int64_t *)ret_pos);
+		return query_remote(rc, p, QUERY_POS_OF, offset, 0, (int64_t *)ret_pos);
 	if (is_deleted(p, offset))
 		return PART_DELETED;
 	if (is_cold(p, offset)) {
@@ -123,7 +123,7 @@ enum read_verdict part_offset_at(struct read_ctx *rc, struct be_partition *p, ui
 	int r;
 
 	if (is_remote_pos(p, pos))
-		return query_remote(rc, p, LOOK_OFFSET_AT, (int64_t)pos, 0, ret_offset);
+		return query_remote(rc, p, QUERY_OFFSET_AT, (int64_t)pos, 0, ret_offset);
 	if (reader_of(p) && pos < part_view(p)->start_pos)
 		return PART_DELETED;
 	if (is_cold_pos(p, pos)) {
@@ -159,8 +159,8 @@ enum read_verdict part_offset_of_time(struct read_ctx *rc, struct be_partition *
 	int64_t off = 0;
 	int r;
 
-	if (p->far)
-		return query_remote(rc, p, LOOK_OFFSET_OF_TIME, ts_ms, 0, ret_offset);
+	if (p->remote)
+		return query_remote(rc, p, QUERY_OFFSET_OF_TIME, ts_ms, 0, ret_offset);
 	r = find_cold_time(rc, p, &t, true, INT64_MAX, &off);
 	if (r == PART_AT_END)
 		r = READ_STORE(rc, p, plog_time_to_offset(p->log, ts_ms, &off));
@@ -180,8 +180,8 @@ enum read_verdict part_find_time(struct read_ctx *rc, struct be_partition *p,
 	int64_t v[5] = { t->from_ms, t->to_ms, inside, off, stop }, results[3] = { 0 };
 	int r;
 
-	if (p->far) {
-		r = part_far_look(rc, p, LOOK_FIND_TIME, v, results);
+	if (p->remote) {
+		r = part_remote_query(rc, p, QUERY_FIND_TIME, v, results);
 		if (!r || r == -EINPROGRESS)
 			*ret_off = results[0];
 		return r;
@@ -219,8 +219,8 @@ enum read_verdict part_cut(struct read_ctx *rc, struct be_partition *p, uint64_t
 	int64_t v[5] = { (int64_t)from, from_off, (int64_t)to }, results[3] = { 0 };
 	int r;
 
-	if (p->far) {
-		r = part_far_look(rc, p, LOOK_CUT, v, results);
+	if (p->remote) {
+		r = part_remote_query(rc, p, QUERY_CUT, v, results);
 		if (!r)
 			*ret = (struct batch_cut){ (uint64_t)results[0], results[1], results[2] };
 		return r;
@@ -246,9 +246,9 @@ int64_t part_local_start(struct be_partition *p)
 /* The local start of another broker is not known, but it has all records that are not uploaded. */
 int64_t part_cold_end(struct be_partition *p)
 {
-	if (!part_remote(p))
+	if (!part_uploaded(p))
 		return 0;
-	return p->far || !p->is_open ? part_remote(p)->end : part_local_start(p);
+	return p->remote || !p->is_open ? part_uploaded(p)->end : part_local_start(p);
 }
 
 enum read_verdict part_record(struct read_ctx *rc, struct be_partition *p, int64_t offset,
@@ -287,8 +287,8 @@ enum read_verdict part_epochs(struct read_ctx *rc, struct be_partition *p, int64
 {
 	int r;
 
-	if (p->far)
-		return part_far_epochs(rc, p, offset, ret);
+	if (p->remote)
+		return part_remote_epochs(rc, p, offset, ret);
 	if (offset < part_view(p)->start)
 		return PART_DELETED;
 	if (is_cold(p, offset)) {
@@ -312,8 +312,8 @@ static int epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t off
 
 	if (!is_cold(p, offset - 1))
 		return READ_STORE(rc, p, plog_epoch_before(p->log, offset, ret));
-	if (offset == part_remote(p)->end)
-		rec.leader_epoch = part_remote(p)->last_epoch;
+	if (offset == part_uploaded(p)->end)
+		rec.leader_epoch = part_uploaded(p)->last_epoch;
 	else
 		r = part_epochs(rc, p, offset - 1, &rec);
 	if (r && r != PART_AT_END)
@@ -325,28 +325,28 @@ static int epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t off
 enum read_verdict part_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t epoch,
 				 int32_t *ret_epoch, int64_t *ret_end)
 {
-	int r = p->far ? PART_AT_END
-		       : READ_STORE(rc, p, plog_epoch_end(p->log, epoch, ret_epoch, ret_end));
+	int r = p->remote ? PART_AT_END
+			  : READ_STORE(rc, p, plog_epoch_end(p->log, epoch, ret_epoch, ret_end));
 
 	if (r || *ret_end > p->log->start_offset || !is_cold(p, p->log->start_offset - 1))
 		return r;
 	r = READ_BUCKET(rc, p, tier_read_epoch_end(reader_of(p), epoch, ret_epoch, ret_end));
 	if (r == PART_AT_END)
-		*ret_epoch = part_remote(p)->last_epoch;
+		*ret_epoch = part_uploaded(p)->last_epoch;
 	return r == PART_AT_END ? 0 : r;
 }
 
 enum read_verdict part_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t offset,
 				    int32_t *ret)
 {
-	return p->replica && !p->far ? epoch_before(rc, p, offset, ret) : PART_AT_END;
+	return p->replica && !p->remote ? epoch_before(rc, p, offset, ret) : PART_AT_END;
 }
 
 enum read_verdict part_find_lost(struct read_ctx *rc, struct be_partition *p, int64_t offset,
 				 int32_t epoch, int64_t *ret_from)
 {
 	int32_t found;
-	int r = p->replica && !p->far
+	int r = p->replica && !p->remote
 			? epoch_before(rc, p, MIN(offset, p->log->next_offset), &found)
 			: PART_AT_END;
 
@@ -356,22 +356,22 @@ enum read_verdict part_find_lost(struct read_ctx *rc, struct be_partition *p, in
 	return 0;
 }
 
-uint64_t parts_far_leaders(const struct parts *all)
+uint64_t parts_source_changes(const struct parts *all)
 {
-	return all->far_leaders;
+	return all->source_changes;
 }
 
-enum read_verdict part_far_kept(struct read_ctx *rc, struct be_partition *p, int64_t offset,
-				int32_t epoch, int64_t *ret)
+enum read_verdict part_remote_kept(struct read_ctx *rc, struct be_partition *p, int64_t offset,
+				   int32_t epoch, int64_t *ret)
 {
-	int64_t from = MIN(offset, part_far_view(p)->end), off = from;
+	int64_t from = MIN(offset, part_remote_view(p)->end), off = from;
 	struct batch_epochs b;
 
 	*ret = offset;
-	if (part_far_epoch(p) <= epoch)
+	if (part_remote_epoch(p) <= epoch)
 		return 0;
-	while (off > part_far_view(p)->start) {
-		int r = part_far_epochs(rc, p, off - 1, &b);
+	while (off > part_remote_view(p)->start) {
+		int r = part_remote_epochs(rc, p, off - 1, &b);
 
 		if (r)
 			return r;
@@ -388,16 +388,16 @@ enum read_verdict part_far_kept(struct read_ctx *rc, struct be_partition *p, int
 
 uint64_t part_work(const struct be_partition *p)
 {
-	return (p->far ? part_far_work(p) : 0) + (p->log ? plog_work(p->log) : 0) +
-	       (p->tier && !p->far ? tier_cache_work(p->topic->all->cache) : 0);
+	return (p->remote ? part_remote_work(p) : 0) + (p->log ? plog_work(p->log) : 0) +
+	       (p->tier && !p->remote ? tier_cache_work(p->topic->all->cache) : 0);
 }
 
 int64_t part_rewrite_cnt(const struct be_partition *p)
 {
-	if (p->far || !p->log)
+	if (p->remote || !p->log)
 		return -1;
 	return (int64_t)p->log->rewrite_cnt + p->topic->erasure.change_cnt +
-	       (p->tier ? part_remote(p)->rewrite_cnt : 0);
+	       (p->tier ? part_uploaded(p)->rewrite_cnt : 0);
 }
 
 static int back_in_both_tiers(struct read_ctx *rc, struct be_partition *p, int64_t offset,
@@ -431,8 +431,8 @@ static int back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int
 	int64_t v[5] = { offset, n, counts_skips }, results[3] = { 0 };
 	int r;
 
-	if (p->far) {
-		r = part_far_look(rc, p, LOOK_BACK, v, results);
+	if (p->remote) {
+		r = part_remote_query(rc, p, QUERY_BACK, v, results);
 		if (!r) {
 			*ret_offset = results[0];
 			*ret_cnt = results[1];
@@ -447,7 +447,7 @@ static int back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int
 enum read_verdict part_back(struct read_ctx *rc, struct be_partition *p, int64_t offset, int64_t n,
 			    int64_t *ret_offset, int64_t *ret_cnt)
 {
-	const bool filters = !p->far && part_hidden_end(p) && n <= BACK_EXACT_MAX;
+	const bool filters = !p->remote && part_hidden_end(p) && n <= BACK_EXACT_MAX;
 	int64_t cnt, hidden_cnt = 0;
 	int r;
 
@@ -495,13 +495,13 @@ static bool is_drained(struct be_partition *p, int64_t offset, bool may_block)
 
 bool part_is_drained(struct be_partition *p, int64_t offset)
 {
-	PRE(p->is_open && !p->far);
+	PRE(p->is_open && !p->remote);
 	return is_drained(p, offset, true);
 }
 
 bool part_has_only_skips(struct be_partition *p, int64_t offset)
 {
-	const struct plog *log = p->is_open && !p->far ? p->log : NULL;
+	const struct plog *log = p->is_open && !p->remote ? p->log : NULL;
 	const struct segment *active = log && log->seg_cnt ? log->segs[log->seg_cnt - 1] : NULL;
 
 	return active && (active->is_mirrored || active->source_mark) &&
@@ -563,14 +563,14 @@ enum read_verdict part_bytes(struct read_ctx *rc, struct be_partition *p, uint64
 
 	r = part_check_erasures(p);
 	if (r || is_remote_pos(p, pos))
-		return r ?: part_far_bytes(rc, p, pos, max_len, ret, ret_next);
+		return r ?: part_remote_bytes(rc, p, pos, max_len, ret, ret_next);
 	if (p->erasures)
 		store_withdraw_segments(p->log);
 	if (part_hidden_end(p) && pos >= part_view(p)->start_pos && pos < part_view(p)->end_pos)
 		r = part_visible_bytes(rc, p, pos, &max_len, ret_next);
 	if (r)
 		return r;
-	if (p->far)
+	if (p->remote)
 		end = MIN(end, part_view(p)->end_pos);
 	if (reader_of(p) && pos < MAX(p->log->start_pos, part_view(p)->start_pos))
 		return tiered_bytes(rc, p, pos, max_len, ret, ret_next);
@@ -656,8 +656,8 @@ enum read_verdict part_seek_data(struct read_ctx *rc, struct be_partition *p, ui
 	size_t len = 1;
 	int r;
 
-	if (p->far)
-		return query_remote(rc, p, LOOK_SEEK_DATA, (int64_t)pos, 0, (int64_t *)ret_pos);
+	if (p->remote)
+		return query_remote(rc, p, QUERY_SEEK_DATA, (int64_t)pos, 0, (int64_t *)ret_pos);
 	r = seek_stored_data(rc, p, pos, ret_pos);
 	if (r || !part_hidden_end(p))
 		return r;
@@ -672,7 +672,7 @@ static int get_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset
 	int r;
 
 	if (is_remote_offset(p, offset))
-		return part_far_batch(rc, p, offset, ret);
+		return part_remote_batch(rc, p, offset, ret);
 	if (is_deleted(p, offset))
 		return PART_DELETED;
 	if (is_cold(p, offset)) {
@@ -685,8 +685,8 @@ static int get_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset
 	/* After a gap left by compaction, the next batch may be uncommitted. */
 	if (!r && b->head.base_offset >= end_of(p))
 		r = PART_AT_END;
-	if (p->far && r && r != -EAGAIN)
-		return part_far_batch(rc, p, offset, ret);
+	if (p->remote && r && r != -EAGAIN)
+		return part_remote_batch(rc, p, offset, ret);
 	if (!r)
 		*ret = b;
 	return r;
@@ -719,7 +719,7 @@ enum read_verdict part_batch(struct read_ctx *rc, struct be_partition *p, int64_
 
 bool part_batch_unsynced(struct be_partition *p, int64_t offset, const struct batch **ret)
 {
-	const bool may_have = p->replica ? p->is_open && !p->far && p->log : p->shows_synced;
+	const bool may_have = p->replica ? p->is_open && !p->remote && p->log : p->shows_synced;
 
 	return may_have && offset >= part_view(p)->end && !plog_batch(p->log, offset, ret);
 }
@@ -733,8 +733,8 @@ enum read_verdict part_batch_stored(struct read_ctx *rc, struct be_partition *p,
 /* Limits the run to the committed records. Returns false if the local log does not have it. */
 static bool limit_run(struct be_partition *p, struct stored_run *run)
 {
-	if (p->far || !p->is_open || run->offset < MAX(part_local_start(p), part_hidden_end(p)) ||
-	    part_check_erasures(p))
+	if (p->remote || !p->is_open ||
+	    run->offset < MAX(part_local_start(p), part_hidden_end(p)) || part_check_erasures(p))
 		return false;
 	run->end = MIN(run->end, end_of(p));
 	return true;
@@ -795,8 +795,8 @@ enum read_verdict part_pass_damage(struct read_ctx *rc, struct be_partition *p, 
 	int64_t v[5] = { offset }, results[3] = { 0 };
 	int r;
 
-	if (p->far) {
-		r = part_far_look(rc, p, LOOK_PASS_DAMAGE, v, results);
+	if (p->remote) {
+		r = part_remote_query(rc, p, QUERY_PASS_DAMAGE, v, results);
 		*ret_from = results[0];
 		*ret_next = results[1];
 		*ret = NULL;
@@ -820,7 +820,7 @@ int32_t part_epoch(const struct be_partition *p)
 
 int part_describe(struct be_partition *p)
 {
-	return p->far ? 0 : plog_describe(p->log);
+	return p->remote ? 0 : plog_describe(p->log);
 }
 
 int part_size(struct be_partition *p, struct part_size *ret)
@@ -828,8 +828,8 @@ int part_size(struct be_partition *p, struct part_size *ret)
 	const struct plog *log = p->log;
 	int r;
 
-	if (p->far) {
-		part_far_size(p, ret);
+	if (p->remote) {
+		part_remote_size(p, ret);
 		return 0;
 	}
 	/* The result includes a timestamp, so write the pending batch metadata first. */
@@ -847,8 +847,8 @@ int part_size(struct be_partition *p, struct part_size *ret)
 
 const char *part_fault(const struct be_partition *p)
 {
-	if (p->far && (!p->log || *part_far_fault(p)))
-		return part_far_fault(p);
+	if (p->remote && (!p->log || *part_remote_fault(p)))
+		return part_remote_fault(p);
 	if (p->tier && p->tier->has_fault && p->tier->reader.fault)
 		return p->tier->reader.fault;
 	return p->log ? p->log->fault : "";
@@ -858,12 +858,12 @@ const char *part_error(const struct be_partition *p, int err)
 {
 	if (err == -EOPNOTSUPP)
 		return key_log_explain(p);
-	if (err == -EACCES && p->far)
+	if (err == -EACCES && p->remote)
 		return SCOPE_DENIED_TEXT;
 	if (err && err == part_check_erasures(p))
 		return UNVERIFIED_TEXT;
-	if (err == -EHOSTUNREACH && p->far)
-		return part_far_fault(p);
+	if (err == -EHOSTUNREACH && p->remote)
+		return part_remote_fault(p);
 	return err == -EIO || (err == -EHOSTUNREACH && p->tier && p->tier->has_fault)
 		       ? part_fault(p)
 		       : "";
@@ -871,8 +871,8 @@ const char *part_error(const struct be_partition *p, int err)
 
 bool part_defer(struct read_ctx *rc, struct be_partition *p)
 {
-	if (p->far)
-		return part_far_miss_is_cold(rc);
+	if (p->remote)
+		return part_remote_miss_is_cold(rc);
 	if (!p->tier || rc->miss != MISS_BUCKET)
 		return false;
 	part_tier_defer(p);

@@ -21,13 +21,13 @@ static bool has_timed_out(const struct parts *all, unsigned since)
 /* If the leader's own sync raises the high watermark, the view follows at the end of the round. */
 bool part_is_sure(const struct part_replica *pr)
 {
-	return !pr->part->log || pr->part->far || pr->is_given_up ||
-	       (!replica_is_unsure(&pr->r) && pr->seen >= pr->r.promised);
+	return !pr->part->log || pr->part->remote || pr->is_given_up ||
+	       (!replica_is_unsure(&pr->r) && pr->visible >= pr->r.promised);
 }
 
 bool part_sure_awaits(const struct part_replica *pr, int64_t end)
 {
-	return pr->seen < end && !part_is_sure(pr) &&
+	return pr->visible < end && !part_is_sure(pr) &&
 	       !has_timed_out(pr->part->topic->all, pr->unsure_since);
 }
 
@@ -125,11 +125,12 @@ int part_check_end(struct read_ctx *rc, struct be_partition *p)
 	r = all->has_no_quorum ? all->events.check_placement(all->events.ctx, p) : 0;
 	if (r)
 		return r == -EAGAIN ? hold(rc, all) : r;
-	if (part_far_lacks_write(p))
+	if (part_remote_lacks_write(p))
 		return -EHOSTUNREACH;
-	if (p->far)
-		return part_far_is_unconfirmed(p) && !part_source_can_ask(p) ? await_election(rc, p)
-									     : 0;
+	if (p->remote)
+		return part_remote_is_unconfirmed(p) && !part_source_can_ask(p)
+			       ? await_election(rc, p)
+			       : 0;
 	if (!p->log || is_end_confirmed(pr))
 		return 0;
 	part_replica_on_reader(pr);
@@ -152,11 +153,11 @@ void parts_recheck_ends(struct parts *all)
 	all->awaits_ends = false;
 }
 
-void part_sure_look(struct part_replica *pr, bool has_risen)
+void part_sure_update(struct part_replica *pr, bool has_risen)
 {
 	struct parts *all = pr->part->topic->all;
 
-	if (pr->is_end_awaited && (pr->part->far || is_end_confirmed(pr))) {
+	if (pr->is_end_awaited && (pr->part->remote || is_end_confirmed(pr))) {
 		pr->is_end_awaited = false;
 		parts_recheck_ends(all);
 	}
@@ -177,7 +178,7 @@ void part_sure_look(struct part_replica *pr, bool has_risen)
 			/* It may have to be read remotely from now on. */
 			part_replica_touch(pr);
 		}
-		if (pr->seen >= a->end || part_is_sure(pr) ||
+		if (pr->visible >= a->end || part_is_sure(pr) ||
 		    (a->barrier->is_status && is_reported(pr)))
 			barrier_wait_end(all, a);
 	}

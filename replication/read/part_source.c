@@ -28,7 +28,7 @@ static bool is_in_isr(const struct part_replica *pr)
  * for that (part_read_barrier.c). */
 static bool lacks_own_write(const struct part_replica *pr)
 {
-	return pr->acked_end > pr->seen &&
+	return pr->acked_end > pr->visible &&
 	       (pr->acked_end > pr->part->log->next_offset || !is_in_isr(pr) || pr->is_given_up);
 }
 
@@ -87,7 +87,7 @@ void part_source_size(struct part_replica *pr, struct part_size *ret)
 	/* Readers get these errors again. The first remote response replaces the size. */
 	if (part_size(p, ret))
 		ret->mtime_ms = 0;
-	if (plog_epoch_before(p->log, pr->seen, &ret->leader_epoch))
+	if (plog_epoch_before(p->log, pr->visible, &ret->leader_epoch))
 		ret->leader_epoch = pr->r.set.epoch;
 	/* The leader that appended the last record also had the earlier ones. */
 	pr->matched_epoch = MAX(pr->matched_epoch, ret->leader_epoch);
@@ -101,16 +101,16 @@ static bool can_read_locally(const struct part_replica *pr)
 	/* A leader has all records that still exist, even after an unclean election. */
 	if (part_is_led(p))
 		return true;
-	if (pr->seen < part_far_end(p) || lacks_own_write(pr))
+	if (pr->visible < part_remote_end(p) || lacks_own_write(pr))
 		return false;
 	if (!part_source_can_ask(p))
-		return part_far_has_ends(p) || is_in_isr(pr);
+		return part_remote_has_ends(p) || is_in_isr(pr);
 	return !part_source_is_behind(pr) && pr->is_current;
 }
 
 static void read_remotely(struct part_replica *pr, bool has_view)
 {
-	if (part_far_begin(pr->part, has_view))
+	if (part_remote_begin(pr->part, has_view))
 		LOG_AT(LOG_WARN, pr->part->log->dir, -ENOMEM,
 		       "cannot start remote reads: serving the local replica although it lags");
 }
@@ -134,12 +134,12 @@ void part_source_step(struct part_replica *pr)
 		return;
 	if (part_is_led(p))
 		pr->acked_end = pr->committed_end = 0;
-	if (!p->far) {
+	if (!p->remote) {
 		if (part_source_is_behind(pr) && (lacks_own_write(pr) || part_source_can_ask(p)))
 			read_remotely(pr, true);
 	} else if (can_read_locally(pr)) {
-		part_far_free(p);
-		all->far_leaders++;
+		part_remote_free(p);
+		all->source_changes++;
 		/* Only the local log can show that committed offsets are past its end. */
 		pr->was_settled = false;
 		all->events.on_risen(all->events.ctx, p, true);
@@ -184,8 +184,9 @@ static bool may_be_incomplete(const struct be_partition *p)
 
 	if (!pr)
 		return false;
-	if (p->far)
-		return !replica_set_can_commit(part_set(p, &scratch)) || part_far_is_unconfirmed(p);
+	if (p->remote)
+		return !replica_set_can_commit(part_set(p, &scratch)) ||
+		       part_remote_is_unconfirmed(p);
 	if (replica_leads(&pr->r))
 		return !part_is_led(p);
 	for (unsigned i = 0; i < pr->r.set.cnt; i++)
@@ -198,8 +199,8 @@ static bool is_settled(const struct be_partition *p)
 {
 	const struct part_replica *pr = p->replica;
 
-	if (p->far)
-		return part_far_has_ends(p) && !part_far_is_unconfirmed(p);
+	if (p->remote)
+		return part_remote_has_ends(p) && !part_remote_is_unconfirmed(p);
 	return !pr || ((replica_leads(&pr->r) || pr->is_settled) && !may_be_incomplete(p));
 }
 
@@ -228,7 +229,7 @@ int part_require_end(struct read_ctx *rc, struct be_partition *p, enum end_certa
 
 	PRE(certainty == END_KNOWN || certainty == END_FRESH || certainty == END_COMPLETE);
 	if (certainty != END_COMPLETE)
-		return part_has_ends(p) && (certainty == END_KNOWN || !p->far)
+		return part_has_ends(p) && (certainty == END_KNOWN || !p->remote)
 			       ? 0
 			       : part_open(rc, p, why ?: &unused);
 	r = part_check_end(rc, p);
@@ -270,9 +271,9 @@ enum part_state part_state(const struct be_partition *p)
 		return PART_OFFLINE;
 	if (all->is_rejoining)
 		return PART_STALE;
-	if (p->far ? !part_source_can_ask(p) || part_far_is_slow(p)
-		   : !p->log || part_source_is_behind(pr) || is_unconfirmed_leader(pr) ||
-			     (!part_is_led(p) && part_sure_is_stalled(pr)))
+	if (p->remote ? !part_source_can_ask(p) || part_remote_is_slow(p)
+		      : !p->log || part_source_is_behind(pr) || is_unconfirmed_leader(pr) ||
+				(!part_is_led(p) && part_sure_is_stalled(pr)))
 		return PART_STALE;
 	return all->has_no_quorum ? PART_NO_QUORUM : PART_ONLINE;
 }
@@ -291,7 +292,7 @@ int part_refresh(struct read_ctx *rc, struct be_partition *p)
 {
 	struct be_why why;
 
-	if (!p->far || part_state(p) >= PART_STALE)
+	if (!p->remote || part_state(p) >= PART_STALE)
 		return 0;
-	return part_far_open(rc, p, &why) == -EAGAIN ? -EAGAIN : 0;
+	return part_remote_open(rc, p, &why) == -EAGAIN ? -EAGAIN : 0;
 }

@@ -42,107 +42,109 @@
  * KEY_KEPT_MS plus a few round trips, so that the list stays short. */
 #define REQUESTS_MANY 128U
 #define KEY_KEPT_MS 20
-/* The minimum size of a random read. Read-ahead uses LOOK_BYTES_MAX. */
+/* The minimum size of a random read. Read-ahead uses QUERY_BYTES_MAX. */
 #define FIRST_BYTES (128U * KIB)
 
-const struct part_far part_far_placeholder;
+const struct part_remote part_remote_placeholder;
 
-static struct parts *all_of(const struct part_far *far)
+static struct parts *all_of(const struct part_remote *remote)
 {
-	return far->part->topic->all;
+	return remote->part->topic->all;
 }
 
-static void touch(struct part_far *far)
+static void touch(struct part_remote *remote)
 {
-	if (list_is_empty(&far->link))
-		list_put(&all_of(far)->fars, &far->link);
-	if (far->part->replica)
-		part_replica_tend(far->part->replica);
+	if (list_is_empty(&remote->link))
+		list_put(&all_of(remote)->remotes, &remote->link);
+	if (remote->part->replica)
+		part_replica_tend(remote->part->replica);
 }
 
-bool part_far_is_active(const struct be_partition *p)
+bool part_remote_is_active(const struct be_partition *p)
 {
-	return p->far && !p->is_dormant && !list_is_empty(&p->far->link);
+	return p->remote && !p->is_dormant && !list_is_empty(&p->remote->link);
 }
 
 /* ---- Requests ---- */
 
 static bool has_data(const struct question *q)
 {
-	return q->look.what == LOOK_BYTES || q->look.what == LOOK_BATCHES ||
-	       look_has_records(q->look.what);
+	return q->query.what == QUERY_BYTES || q->query.what == QUERY_BATCHES ||
+	       query_has_records(q->query.what);
 }
 
-void part_far_forget(struct part_far *far, struct question *q)
+void part_remote_forget(struct part_remote *remote, struct question *q)
 {
-	struct parts *all = all_of(far);
+	struct parts *all = all_of(remote);
 
-	if (far->decoded.source == &q->data)
-		far->decoded.source = NULL;
-	all->far_bytes -= q->data.len;
-	far->request_cnt--;
+	if (remote->decoded.source == &q->data)
+		remote->decoded.source = NULL;
+	all->remote_bytes -= q->data.len;
+	remote->request_cnt--;
 	waiters_free(&q->waiters);
 	list_remove(&q->link);
 	buf_fini(&q->data);
 	free(q);
 }
 
-static struct question *request_new(struct part_far *far, const struct look *l)
+static struct question *request_new(struct part_remote *remote, const struct query *l)
 {
-	struct parts *all = all_of(far);
+	struct parts *all = all_of(remote);
 	struct question *q = calloc(1, sizeof(*q) + l->key.len);
 
 	if (!q)
 		return NULL;
-	q->look = *l;
-	look_keep_key(&q->look, q->key);
-	far->request_cnt++;
-	q->look.id = ++all->look_id;
+	q->query = *l;
+	query_keep_key(&q->query, q->key);
+	remote->request_cnt++;
+	q->query.id = ++all->query_id;
 	q->since_ms = all->mono_ms;
 	q->due_ms = INT64_MIN;
 	list_init(&q->link);
 	list_init(&q->waiters);
-	list_put(&far->requests, &q->link);
-	touch(far);
+	list_put(&remote->requests, &q->link);
+	touch(remote);
 	return q;
 }
 
 /* Whether the response to q is recent enough for the current caller. */
-static bool is_fresh(struct read_ctx *rc, const struct part_far *far, const struct question *q)
+static bool is_fresh(struct read_ctx *rc, const struct part_remote *remote,
+		     const struct question *q)
 {
 	/* Each read of an idle key would otherwise add an empty range that the next one follows. */
-	bool is_empty = look_has_records(q->look.what) && !q->data.len;
+	bool is_empty = query_has_records(q->query.what) && !q->data.len;
 	/* Only batches are filtered here, and the replica may not have known of an erasure yet. */
-	bool may_be_erased = far->part->erasures && q->look.what != LOOK_BATCHES;
+	bool may_be_erased = remote->part->erasures && q->query.what != QUERY_BATCHES;
 
-	return !q->round || q->round >= read_since(rc, all_of(far)) ||
+	return !q->round || q->round >= read_since(rc, all_of(remote)) ||
 	       (has_data(q) && !is_empty && !may_be_erased && !(q->is_done && q->answer.err));
 }
 
 /* Whether q requests, or has received, the data that l asks for. */
-static bool covers(const struct question *q, const struct look *l)
+static bool covers(const struct question *q, const struct query *l)
 {
 	int64_t at = l->v[0];
 
-	if (q->look.what != l->what || q->look.key.len != l->key.len ||
+	if (q->query.what != l->what || q->query.key.len != l->key.len ||
 	    (l->key.len && memcmp(q->key, l->key.data, l->key.len)))
 		return false;
 	if (!has_data(q) || (q->is_done && q->answer.err))
-		return !memcmp(q->look.v, l->v, sizeof(l->v));
+		return !memcmp(q->query.v, l->v, sizeof(l->v));
 	if (q->is_done)
 		return at >= q->from && at < q->to;
-	return at >= q->look.v[0] && at < q->look.v[0] + MAX(q->look.v[1], 1);
+	return at >= q->query.v[0] && at < q->query.v[0] + MAX(q->query.v[1], 1);
 }
 
 /* An error counts only if no later request has succeeded or is pending. */
-static struct question *find(struct read_ctx *rc, const struct part_far *far, const struct look *l)
+static struct question *find(struct read_ctx *rc, const struct part_remote *remote,
+			     const struct query *l)
 {
 	struct question *found = NULL;
 
-	LIST_FOREACH(pos, &far->requests) {
+	LIST_FOREACH(pos, &remote->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-		if (!covers(q, l) || !is_fresh(rc, far, q))
+		if (!covers(q, l) || !is_fresh(rc, remote, q))
 			continue;
 		found = q;
 		if (!q->is_done || !q->answer.err || !has_data(q))
@@ -151,49 +153,49 @@ static struct question *find(struct read_ctx *rc, const struct part_far *far, co
 	return found;
 }
 
-static void explain_timeout(struct part_far *far)
+static void explain_timeout(struct part_remote *remote)
 {
-	snprintf(far->fault, sizeof(far->fault),
+	snprintf(remote->fault, sizeof(remote->fault),
 		 "no replica of %.150s-%u responded within request.timeout.ms",
-		 far->part->topic->name, far->part->number);
+		 remote->part->topic->name, remote->part->number);
 }
 
-int part_far_ask(struct read_ctx *rc, struct part_far *far, const struct look *l,
-		 struct question **ret)
+int part_remote_ask(struct read_ctx *rc, struct part_remote *remote, const struct query *l,
+		    struct question **ret)
 {
-	struct parts *all = all_of(far);
-	struct question *q = find(rc, far, l);
+	struct parts *all = all_of(remote);
+	struct question *q = find(rc, remote, l);
 
-	if (!q && all->mono_ms < far->fail_fast_ms) {
-		explain_timeout(far);
+	if (!q && all->mono_ms < remote->fail_fast_ms) {
+		explain_timeout(remote);
 		return -EHOSTUNREACH;
 	}
 	if (!q)
-		q = request_new(far, l);
+		q = request_new(remote, l);
 	if (!q)
 		return -ENOMEM;
 	if (!q->is_done) {
-		rc->part = far->part;
-		rc->request_id = q->look.id;
+		rc->part = remote->part;
+		rc->request_id = q->query.id;
 		return read_misses(rc, MISS_REMOTE);
 	}
 	q->used_ms = all->mono_ms;
 	*ret = q;
 	if (q->answer.err == -EHOSTUNREACH && !*q->answer.sentence)
-		explain_timeout(far);
+		explain_timeout(remote);
 	else if (q->answer.err == -EIO || q->answer.err == -EHOSTUNREACH)
-		snprintf(far->fault, sizeof(far->fault), "%s", q->answer.sentence);
+		snprintf(remote->fault, sizeof(remote->fault), "%s", q->answer.sentence);
 	return q->answer.err;
 }
 
-/* Like part_far_ask(), for a request that returns only numbers. */
-static int ask_for(struct read_ctx *rc, struct be_partition *p, const struct look *l, int64_t *ret)
+/* Like part_remote_ask(), for a request that returns only numbers. */
+static int ask_for(struct read_ctx *rc, struct be_partition *p, const struct query *l, int64_t *ret)
 {
 	struct question *q = NULL;
 	int r = part_wake(p);
 
 	if (!r)
-		r = part_far_ask(rc, p->far, l, &q);
+		r = part_remote_ask(rc, p->remote, l, &q);
 	if (q)
 		memcpy(ret, q->answer.v, sizeof(q->answer.v));
 	return r;
@@ -202,25 +204,25 @@ static int ask_for(struct read_ctx *rc, struct be_partition *p, const struct loo
 /* The request that the read has missed, if it is still pending. */
 static struct question *find_missed(const struct read_ctx *rc)
 {
-	if (rc->miss != MISS_REMOTE || !part_far_is_active(rc->part))
+	if (rc->miss != MISS_REMOTE || !part_remote_is_active(rc->part))
 		return NULL;
-	LIST_FOREACH(pos, &rc->part->far->requests) {
+	LIST_FOREACH(pos, &rc->part->remote->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-		if (q->look.id == rc->request_id && !q->is_done)
+		if (q->query.id == rc->request_id && !q->is_done)
 			return q;
 	}
 	return NULL;
 }
 
-struct list *part_far_waiters(const struct read_ctx *rc)
+struct list *part_remote_waiters(const struct read_ctx *rc)
 {
 	struct question *q = find_missed(rc);
 
 	return q ? &q->waiters : NULL;
 }
 
-bool part_far_miss_is_cold(const struct read_ctx *rc)
+bool part_remote_miss_is_cold(const struct read_ctx *rc)
 {
 	const struct question *q = find_missed(rc);
 
@@ -228,71 +230,71 @@ bool part_far_miss_is_cold(const struct read_ctx *rc)
 }
 
 /* Resumes the waiters in the next round. */
-static void wake(struct part_far *far, struct question *q)
+static void wake(struct part_remote *remote, struct question *q)
 {
 	while (!list_is_empty(&q->waiters)) {
 		struct list *w = q->waiters.next;
 
 		list_remove(w);
-		list_put(&all_of(far)->turns, w);
+		list_put(&all_of(remote)->turns, w);
 	}
 }
 
-static void finish(struct part_far *far, struct question *q)
+static void finish(struct part_remote *remote, struct question *q)
 {
 	q->is_done = true;
-	q->used_ms = all_of(far)->mono_ms;
+	q->used_ms = all_of(remote)->mono_ms;
 	q->took_ms = q->used_ms - q->since_ms;
-	q->done_round = all_of(far)->round;
-	wake(far, q);
+	q->done_round = all_of(remote)->round;
+	wake(remote, q);
 }
 
 /* ---- Sending ---- */
 
-static void send_out(struct part_far *far, struct look *l, unsigned *tries)
+static void send_out(struct part_remote *remote, struct query *l, unsigned *tries)
 {
-	struct parts *all = all_of(far);
-	uint32_t node = part_source_node(far->part, *tries);
+	struct parts *all = all_of(remote);
+	uint32_t node = part_source_node(remote->part, *tries);
 
-	l->end = MAX(far->view.end, far->part->replica->acked_end);
+	l->end = MAX(remote->view.end, remote->part->replica->acked_end);
 	if (!node)
 		return;
 	++*tries;
-	all->events.look(all->events.ctx, far->part, node, l);
+	all->events.query(all->events.ctx, remote->part, node, l);
 }
 
-static void give_up(struct part_far *far, struct question *q)
+static void give_up(struct part_remote *remote, struct question *q)
 {
 	/* Without a round, the error would also apply to every later caller. */
 	if (!q->round)
-		q->round = all_of(far)->round;
+		q->round = all_of(remote)->round;
 	q->answer.err = -EHOSTUNREACH;
-	far->fail_fast_ms = all_of(far)->mono_ms + FAIL_FAST_MS;
-	finish(far, q);
+	remote->fail_fast_ms = all_of(remote)->mono_ms + FAIL_FAST_MS;
+	finish(remote, q);
 }
 
 /* The waiters use a response in the round after its arrival, however late that is. */
-static bool is_surplus(const struct part_far *far, const struct question *q)
+static bool is_surplus(const struct part_remote *remote, const struct question *q)
 {
-	const struct parts *all = all_of(far);
+	const struct parts *all = all_of(remote);
 
-	return look_is_by_key(q->look.what) && far->request_cnt > REQUESTS_MANY &&
+	return query_is_by_key(q->query.what) && remote->request_cnt > REQUESTS_MANY &&
 	       all->round > q->done_round + 2 &&
 	       all->mono_ms - q->used_ms >= KEY_KEPT_MS + 4 * q->took_ms;
 }
 
-static void step_request(struct part_far *far, struct question *q, int64_t paused_ms)
+static void step_request(struct part_remote *remote, struct question *q, int64_t paused_ms)
 {
-	struct parts *all = all_of(far);
+	struct parts *all = all_of(remote);
 	bool is_recent = all->mono_ms - q->used_ms < RECENT_MS;
 
 	q->since_ms += paused_ms;
 	if (!q->is_done && !q->is_slow && all->mono_ms - q->since_ms >= PARTS_STATUS_MS) {
 		q->is_slow = true;
-		wake(far, q);
+		wake(remote, q);
 	}
 	if (!q->is_done && all->mono_ms - q->since_ms >= all->timeout_ms) {
-		give_up(far, q);
+		give_up(remote, q);
 	} else if (!q->is_done && all->mono_ms >= q->due_ms) {
 		if (!q->round)
 			q->round = all->round;
@@ -300,198 +302,199 @@ static void step_request(struct part_far *far, struct question *q, int64_t pause
 		/* Stay with the replica that is downloading the records. */
 		q->tries -= q->is_busy && q->tries;
 		q->is_busy = false;
-		send_out(far, &q->look, &q->tries);
+		send_out(remote, &q->query, &q->tries);
 	} else if (q->is_done &&
-		   (all->mono_ms - q->used_ms >= FORGET_MS || is_surplus(far, q) ||
-		    (!is_recent && (!has_data(q) || all->far_bytes > CACHE_BYTES_MAX)))) {
-		part_far_forget(far, q);
+		   (all->mono_ms - q->used_ms >= FORGET_MS || is_surplus(remote, q) ||
+		    (!is_recent && (!has_data(q) || all->remote_bytes > CACHE_BYTES_MAX)))) {
+		part_remote_forget(remote, q);
 	}
 }
 
 /* Whether a reader waits or polls for new records. */
 static bool has_readers(const struct be_partition *p)
 {
-	return p->topic->all->mono_ms - p->far->viewed_ms < VIEWED_MS || part_has_waiters(p);
+	return p->topic->all->mono_ms - p->remote->viewed_ms < VIEWED_MS || part_has_waiters(p);
 }
 
-static void watch(struct part_far *far)
+static void watch(struct part_remote *remote)
 {
-	struct parts *all = all_of(far);
+	struct parts *all = all_of(remote);
 
-	if (all->mono_ms < far->watch_ms)
+	if (all->mono_ms < remote->watch_ms)
 		return;
-	far->watch = (struct look){ .id = ++all->look_id,
-				    .what = LOOK_VIEW,
-				    .v = { far->view.start, far->view.end } };
-	far->watch_ms = all->mono_ms + WATCH_RETRY_MS;
-	send_out(far, &far->watch, &far->watch_tries);
+	remote->watch = (struct query){ .id = ++all->query_id,
+					.what = QUERY_VIEW,
+					.v = { remote->view.start, remote->view.end } };
+	remote->watch_ms = all->mono_ms + WATCH_RETRY_MS;
+	send_out(remote, &remote->watch, &remote->watch_tries);
 }
 
 /* Releases the buffers of an idle partition. */
-static void deactivate(struct part_far *far)
+static void deactivate(struct part_remote *remote)
 {
-	list_remove(&far->link);
-	remote_batch_release(&far->decoded);
+	list_remove(&remote->link);
+	remote_batch_release(&remote->decoded);
 }
 
-void part_far_step(struct parts *all, int64_t paused_ms)
+void part_remote_step(struct parts *all, int64_t paused_ms)
 {
-	LIST_FOREACH_SAFE(pos, tmp, &all->fars) {
-		struct part_far *far = LIST_ENTRY(pos, struct part_far, link);
-		bool has_some = has_readers(far->part);
+	LIST_FOREACH_SAFE(pos, tmp, &all->remotes) {
+		struct part_remote *remote = LIST_ENTRY(pos, struct part_remote, link);
+		bool has_some = has_readers(remote->part);
 
-		LIST_FOREACH_SAFE(at, next, &far->requests)
-			step_request(far, LIST_ENTRY(at, struct question, link), paused_ms);
+		LIST_FOREACH_SAFE(at, next, &remote->requests)
+			step_request(remote, LIST_ENTRY(at, struct question, link), paused_ms);
 		if (has_some)
-			watch(far);
-		else if (list_is_empty(&far->requests))
-			deactivate(far);
+			watch(remote);
+		else if (list_is_empty(&remote->requests))
+			deactivate(remote);
 	}
 	all->round++;
 }
 
-void part_far_give_up(struct parts *all)
+void part_remote_give_up(struct parts *all)
 {
-	LIST_FOREACH(pos, &all->fars) {
-		struct part_far *far = LIST_ENTRY(pos, struct part_far, link);
+	LIST_FOREACH(pos, &all->remotes) {
+		struct part_remote *remote = LIST_ENTRY(pos, struct part_remote, link);
 
-		LIST_FOREACH(at, &far->requests) {
+		LIST_FOREACH(at, &remote->requests) {
 			struct question *q = LIST_ENTRY(at, struct question, link);
 
 			if (!q->is_done)
-				give_up(far, q);
+				give_up(remote, q);
 		}
 	}
 }
 
-void part_far_tend(struct be_partition *p)
+void part_remote_tend(struct be_partition *p)
 {
-	part_far_on_set(p);
-	if (p->far && has_readers(p))
-		touch(p->far);
+	part_remote_on_set(p);
+	if (p->remote && has_readers(p))
+		touch(p->remote);
 }
 
-static void drop_cache(struct part_far *far)
+static void drop_cache(struct part_remote *remote)
 {
-	LIST_FOREACH_SAFE(pos, tmp, &far->requests) {
+	LIST_FOREACH_SAFE(pos, tmp, &remote->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-		if (q->is_done && (has_data(q) || q->look.what == LOOK_KEY_LIST) && !q->answer.err)
-			part_far_forget(far, q);
+		if (q->is_done && (has_data(q) || q->query.what == QUERY_KEY_LIST) &&
+		    !q->answer.err)
+			part_remote_forget(remote, q);
 	}
 }
 
-void part_far_anew(struct be_partition *p)
+void part_remote_anew(struct be_partition *p)
 {
-	if (!p->far)
+	if (!p->remote)
 		return;
-	LIST_FOREACH(pos, &p->far->requests) {
+	LIST_FOREACH(pos, &p->remote->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		q->due_ms = INT64_MIN;
 		q->tries = 0;
 	}
 	/* A power loss or an unclean election may have replaced the records. */
-	drop_cache(p->far);
-	p->far->watch_ms = INT64_MIN;
-	p->far->watch_tries = 0;
-	p->far->fail_fast_ms = INT64_MIN;
-	p->far->is_confirmed = false;
+	drop_cache(p->remote);
+	p->remote->watch_ms = INT64_MIN;
+	p->remote->watch_tries = 0;
+	p->remote->fail_fast_ms = INT64_MIN;
+	p->remote->is_confirmed = false;
 }
 
-void part_far_discard(struct be_partition *p)
+void part_remote_discard(struct be_partition *p)
 {
-	if (!p->far || p->is_dormant)
+	if (!p->remote || p->is_dormant)
 		return;
-	LIST_FOREACH_SAFE(pos, tmp, &p->far->requests) {
+	LIST_FOREACH_SAFE(pos, tmp, &p->remote->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		if (!q->is_done) {
-			q->look.id = ++p->topic->all->look_id;
+			q->query.id = ++p->topic->all->query_id;
 			q->due_ms = INT64_MIN;
 		} else if (q->data.len) {
-			part_far_forget(p->far, q);
+			part_remote_forget(p->remote, q);
 		}
 	}
 }
 
 bool part_is_away(const struct be_partition *p)
 {
-	return p->is_dormant ? !part_source_node(p, 0) : p->far && p->far->is_away;
+	return p->is_dormant ? !part_source_node(p, 0) : p->remote && p->remote->is_away;
 }
 
-bool part_far_is_slow(const struct be_partition *p)
+bool part_remote_is_slow(const struct be_partition *p)
 {
 	if (p->is_dormant)
 		return false;
-	LIST_FOREACH(pos, &p->far->requests) {
+	LIST_FOREACH(pos, &p->remote->requests) {
 		const struct question *q = LIST_ENTRY(pos, struct question, link);
 
 		if (q->is_slow && (!q->is_done || q->answer.err == -EHOSTUNREACH))
 			return true;
 	}
-	return p->topic->all->mono_ms < p->far->fail_fast_ms;
+	return p->topic->all->mono_ms < p->remote->fail_fast_ms;
 }
 
-void part_far_on_set(struct be_partition *p)
+void part_remote_on_set(struct be_partition *p)
 {
-	struct part_far *far = p->far;
-	bool was_away = part_is_away(p), could_ask = far && far->can_ask;
+	struct part_remote *remote = p->remote;
+	bool was_away = part_is_away(p), could_ask = remote && remote->can_ask;
 
-	if (!far)
+	if (!remote)
 		return;
-	far->is_away = !part_source_node(p, 0);
-	far->can_ask = part_source_can_ask(p);
-	if (far->is_away == was_away && far->can_ask == could_ask)
+	remote->is_away = !part_source_node(p, 0);
+	remote->can_ask = part_source_can_ask(p);
+	if (remote->is_away == was_away && remote->can_ask == could_ask)
 		return;
 	/* Wake readers, so that they skip this partition or resume reading it. */
-	LIST_FOREACH(pos, &far->requests)
-		wake(far, LIST_ENTRY(pos, struct question, link));
-	part_far_anew(p);
+	LIST_FOREACH(pos, &remote->requests)
+		wake(remote, LIST_ENTRY(pos, struct question, link));
+	part_remote_anew(p);
 	if (was_away)
-		all_of(far)->events.on_risen(all_of(far)->events.ctx, p, true);
+		all_of(remote)->events.on_risen(all_of(remote)->events.ctx, p, true);
 }
 
 /* ---- Responses ---- */
 
 /* The view's end only rises, unless a newer leader reports that committed records were lost. */
-static void take_view(struct part_far *far, const struct look_answer *a, uint64_t round)
+static void take_view(struct part_remote *remote, const struct query_answer *a, uint64_t round)
 {
-	struct parts *all = all_of(far);
-	struct part_replica *pr = far->part->replica;
-	bool is_first = !far->has_view;
-	bool is_new = is_first || a->size.leader_epoch > far->size.leader_epoch;
-	bool has_risen = is_new || a->view.end > far->view.end;
+	struct parts *all = all_of(remote);
+	struct part_replica *pr = remote->part->replica;
+	bool is_first = !remote->has_view;
+	bool is_new = is_first || a->size.leader_epoch > remote->size.leader_epoch;
+	bool has_risen = is_new || a->view.end > remote->view.end;
 	struct part_view view = a->view;
 
 	if (a->err == -EAGAIN)
 		return;
 	/* A follower raises its log start after the leader. */
-	if (far->is_confirmed && !is_new && view.start < far->view.start) {
-		view.start = far->view.start;
-		view.start_pos = far->view.start_pos;
+	if (remote->is_confirmed && !is_new && view.start < remote->view.start) {
+		view.start = remote->view.start;
+		view.start_pos = remote->view.start_pos;
 	}
 	/* An unclean election may have lost the write. */
 	if (a->size.leader_epoch > pr->acked_epoch)
 		pr->acked_end = MIN(pr->acked_end, a->view.end);
 	pr->committed_end = MIN(pr->committed_end, pr->acked_end);
-	far->view_round = MAX(far->view_round, round);
-	far->is_confirmed = true;
+	remote->view_round = MAX(remote->view_round, round);
+	remote->is_confirmed = true;
 	part_replica_touch(pr);
-	if (a->view.end < far->view.end && a->size.leader_epoch <= far->size.leader_epoch)
+	if (a->view.end < remote->view.end && a->size.leader_epoch <= remote->size.leader_epoch)
 		return;
 	/* A replica that was still in the previous epoch may have filled the cache again. */
 	if (is_new)
-		drop_cache(far);
-	all->far_leaders += is_new;
-	far->lacks_write &= !has_risen;
-	far->view = view;
-	far->size = a->size;
-	far->has_view = true;
-	if (is_first && all->events.on_open(all->events.ctx, far->part))
-		far->has_view = false; /* out of memory: try again with the next response */
+		drop_cache(remote);
+	all->source_changes += is_new;
+	remote->lacks_write &= !has_risen;
+	remote->view = view;
+	remote->size = a->size;
+	remote->has_view = true;
+	if (is_first && all->events.on_open(all->events.ctx, remote->part))
+		remote->has_view = false; /* out of memory: try again with the next response */
 	if (has_risen)
-		all->events.on_risen(all->events.ctx, far->part, true);
+		all->events.on_risen(all->events.ctx, remote->part, true);
 }
 
 static int take_data(struct question *q, const void *data, size_t len)
@@ -501,12 +504,12 @@ static int take_data(struct question *q, const void *data, size_t len)
 	buf_put(&q->data, data, len);
 	if (buf_err(&q->data))
 		return -ENOMEM;
-	q->from = q->look.v[0];
-	if (q->look.what == LOOK_BYTES) {
+	q->from = q->query.v[0];
+	if (q->query.what == QUERY_BYTES) {
 		q->to = q->from + (int64_t)len;
 		return len ? 0 : -EBADMSG;
 	}
-	if (look_is_by_key(q->look.what)) {
+	if (query_is_by_key(q->query.what)) {
 		q->to = MIN(q->answer.v[0], q->answer.view.end);
 		return !has_data(q) || q->to > q->from ? 0 : -EBADMSG;
 	}
@@ -519,19 +522,19 @@ static int take_data(struct question *q, const void *data, size_t len)
 
 /* The replica has no record from the requested offset to the end of its view. That is a gap only
  * as far as its view reaches. Returns false if it reaches less far than the view here. */
-static bool take_gap(struct part_far *far, struct question *q, const struct look_answer *a)
+static bool take_gap(struct part_remote *remote, struct question *q, const struct query_answer *a)
 {
-	q->from = q->look.v[0];
+	q->from = q->query.v[0];
 	q->to = a->view.end;
 	if (q->to > q->from)
 		q->answer.err = 0;
-	return q->to > q->from || q->from >= far->view.end;
+	return q->to > q->from || q->from >= remote->view.end;
 }
 
-static void take_response(struct part_far *far, struct question *q, const struct look_answer *a,
-			  const void *data, size_t len)
+static void take_response(struct part_remote *remote, struct question *q,
+			  const struct query_answer *a, const void *data, size_t len)
 {
-	struct parts *all = all_of(far);
+	struct parts *all = all_of(remote);
 
 	if (a->err == -EAGAIN) {
 		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
@@ -539,175 +542,178 @@ static void take_response(struct part_far *far, struct question *q, const struct
 	}
 	if (a->err == -EBUSY) {
 		if (!q->is_cold)
-			wake(far, q);
+			wake(remote, q);
 		q->is_cold = q->is_busy = true;
 		q->is_slow = false;
 		q->since_ms = all->mono_ms;
 		return;
 	}
 	q->answer = *a;
-	if (!a->err && (has_data(q) || look_is_by_key(q->look.what)))
+	if (!a->err && (has_data(q) || query_is_by_key(q->query.what)))
 		q->answer.err = take_data(q, data, len);
 	if (q->answer.err)
 		buf_reset(&q->data);
-	all->far_bytes += q->data.len;
-	take_view(far, a, q->round);
-	if (q->look.what == LOOK_VIEW)
-		far->lacks_write = a->v[0];
-	if (a->err == PART_AT_END && has_data(q) && q->look.what != LOOK_BYTES &&
-	    !take_gap(far, q, a)) {
+	all->remote_bytes += q->data.len;
+	take_view(remote, a, q->round);
+	if (q->query.what == QUERY_VIEW)
+		remote->lacks_write = a->v[0];
+	if (a->err == PART_AT_END && has_data(q) && q->query.what != QUERY_BYTES &&
+	    !take_gap(remote, q, a)) {
 		q->due_ms = all->mono_ms + REDIRECT_RETRY_MS;
 		return;
 	}
-	finish(far, q);
+	finish(remote, q);
 	if (q->is_cold)
-		all->events.on_risen(all->events.ctx, far->part, true);
+		all->events.on_risen(all->events.ctx, remote->part, true);
 }
 
-void part_on_seen(struct be_partition *p, const struct look_answer *a, const void *data, size_t len)
+void part_on_response(struct be_partition *p, const struct query_answer *a, const void *data,
+		      size_t len)
 {
-	const struct look_answer redirect = { .id = a->id, .err = -EAGAIN };
-	struct part_far *far = p->far;
+	const struct query_answer redirect = { .id = a->id, .err = -EAGAIN };
+	struct part_remote *remote = p->remote;
 
-	if (!far || p->is_dormant)
+	if (!remote || p->is_dormant)
 		return;
 	/* That replica may still have records that a later leader has dropped. */
-	if (a->err != -EBUSY && far->has_view && a->size.leader_epoch < far->size.leader_epoch)
+	if (a->err != -EBUSY && remote->has_view &&
+	    a->size.leader_epoch < remote->size.leader_epoch)
 		a = &redirect;
 	if (a->err != -EAGAIN)
-		far->fail_fast_ms = INT64_MIN;
-	if (a->id == far->watch.id) {
-		far->watch.id = 0;
-		far->watch_ms = all_of(far)->mono_ms;
+		remote->fail_fast_ms = INT64_MIN;
+	if (a->id == remote->watch.id) {
+		remote->watch.id = 0;
+		remote->watch_ms = all_of(remote)->mono_ms;
 		if (a->err == -EAGAIN)
-			far->watch_ms += REDIRECT_RETRY_MS;
-		take_view(far, a, 0);
+			remote->watch_ms += REDIRECT_RETRY_MS;
+		take_view(remote, a, 0);
 		return;
 	}
-	LIST_FOREACH(pos, &far->requests) {
+	LIST_FOREACH(pos, &remote->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-		if (q->look.id != a->id || q->is_done)
+		if (q->query.id != a->id || q->is_done)
 			continue;
-		take_response(far, q, a, data, len);
+		take_response(remote, q, a, data, len);
 		return;
 	}
 }
 
 /* ---- The calls of part.h ---- */
 
-int part_far_open(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
+int part_remote_open(struct read_ctx *rc, struct be_partition *p, struct be_why *why)
 {
-	struct look l = { .what = LOOK_VIEW, .v = { -1, -1 } };
+	struct query l = { .what = QUERY_VIEW, .v = { -1, -1 } };
 	int r = part_wake(p);
-	struct part_far *far = p->far;
+	struct part_remote *remote = p->remote;
 	struct question *q;
 
 	if (r)
 		return r;
-	if (far->has_view && far->view_round >= read_since(rc, all_of(far)))
+	if (remote->has_view && remote->view_round >= read_since(rc, all_of(remote)))
 		return 0;
 	/* Like any replica that is cut off, a lagging one serves what it knows to be committed. */
-	if (p->log && far->has_view && !part_source_can_ask(p) &&
-	    far->view.end >= p->replica->acked_end)
+	if (p->log && remote->has_view && !part_source_can_ask(p) &&
+	    remote->view.end >= p->replica->acked_end)
 		return 0;
-	r = part_far_ask(rc, far, &l, &q);
+	r = part_remote_ask(rc, remote, &l, &q);
 	if (r && r != -EAGAIN)
-		snprintf(why->text, sizeof(why->text), "%s", far->fault);
+		snprintf(why->text, sizeof(why->text), "%s", remote->fault);
 	return r;
 }
 
-bool part_far_has_ends(const struct be_partition *p)
+bool part_remote_has_ends(const struct be_partition *p)
 {
-	return p->is_dormant ? p->has_ends : p->far->has_view;
+	return p->is_dormant ? p->has_ends : p->remote->has_view;
 }
 
-bool part_far_is_unconfirmed(const struct be_partition *p)
+bool part_remote_is_unconfirmed(const struct be_partition *p)
 {
-	return p->log && !p->far->is_confirmed;
+	return p->log && !p->remote->is_confirmed;
 }
 
-bool part_far_lacks_write(const struct be_partition *p)
+bool part_remote_lacks_write(const struct be_partition *p)
 {
-	return p->far && p->far->lacks_write;
+	return p->remote && p->remote->lacks_write;
 }
 
-int64_t part_far_end(const struct be_partition *p)
+int64_t part_remote_end(const struct be_partition *p)
 {
-	return p->far->view.end;
+	return p->remote->view.end;
 }
 
-const struct part_view *part_far_view(struct be_partition *p)
+const struct part_view *part_remote_view(struct be_partition *p)
 {
 	if (part_wake(p))
 		return &p->view;
-	p->far->viewed_ms = all_of(p->far)->mono_ms;
-	touch(p->far);
-	return &p->far->view;
+	p->remote->viewed_ms = all_of(p->remote)->mono_ms;
+	touch(p->remote);
+	return &p->remote->view;
 }
 
-void part_far_size(const struct be_partition *p, struct part_size *ret)
+void part_remote_size(const struct be_partition *p, struct part_size *ret)
 {
-	*ret = p->far->size;
+	*ret = p->remote->size;
 }
 
-const char *part_far_fault(const struct be_partition *p)
+const char *part_remote_fault(const struct be_partition *p)
 {
-	return p->far->fault;
+	return p->remote->fault;
 }
 
-uint64_t part_far_work(const struct be_partition *p)
+uint64_t part_remote_work(const struct be_partition *p)
 {
-	return p->far->decoded.work;
+	return p->remote->decoded.work;
 }
 
-int part_far_look(struct read_ctx *rc, struct be_partition *p, enum look_what what,
-		  const int64_t v[5], int64_t ret[3])
+int part_remote_query(struct read_ctx *rc, struct be_partition *p, enum query_kind what,
+		      const int64_t v[5], int64_t ret[3])
 {
-	struct look l = { .what = what };
+	struct query l = { .what = what };
 
 	memcpy(l.v, v, sizeof(l.v));
 	return ask_for(rc, p, &l, ret);
 }
 
 /* Reads ahead if q continues a sequential read. */
-static void fetch_next(struct read_ctx *rc, struct part_far *far, const struct question *q)
+static void fetch_next(struct read_ctx *rc, struct part_remote *remote, const struct question *q)
 {
-	struct look l = { .what = LOOK_BYTES, .v = { q->to, LOOK_BYTES_MAX } };
-	struct look before = { .what = LOOK_BYTES, .v = { q->from - 1 } };
-	bool is_sequential = (uint64_t)q->from == far->view.start_pos || find(rc, far, &before);
+	struct query l = { .what = QUERY_BYTES, .v = { q->to, QUERY_BYTES_MAX } };
+	struct query before = { .what = QUERY_BYTES, .v = { q->from - 1 } };
+	bool is_sequential =
+		(uint64_t)q->from == remote->view.start_pos || find(rc, remote, &before);
 
 	/* Without memory, the data is requested on demand. */
-	if (is_sequential && (uint64_t)q->to < far->view.end_pos && !find(rc, far, &l))
-		(void)request_new(far, &l);
+	if (is_sequential && (uint64_t)q->to < remote->view.end_pos && !find(rc, remote, &l))
+		(void)request_new(remote, &l);
 }
 
-int part_far_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t max_len,
-		   struct part_bytes *ret, uint64_t *ret_next)
+int part_remote_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, size_t max_len,
+		      struct part_bytes *ret, uint64_t *ret_next)
 {
 	int r = part_wake(p);
-	struct part_far *far = p->far;
-	struct look l = { .what = LOOK_BYTES,
-			  .v = { (int64_t)pos,
-				 (int64_t)MIN(MAX(max_len, FIRST_BYTES), LOOK_BYTES_MAX) } };
+	struct part_remote *remote = p->remote;
+	struct query l = { .what = QUERY_BYTES,
+			   .v = { (int64_t)pos,
+				  (int64_t)MIN(MAX(max_len, FIRST_BYTES), QUERY_BYTES_MAX) } };
 	struct question *q = NULL;
 
 	if (r)
 		return r;
-	if (far->has_view && pos >= far->view.end_pos)
+	if (remote->has_view && pos >= remote->view.end_pos)
 		return PART_AT_END;
 	/* Deleted records are not served, even if they are still cached. */
-	if (far->has_view && pos < far->view.start_pos) {
-		*ret_next = far->view.start_pos;
+	if (remote->has_view && pos < remote->view.start_pos) {
+		*ret_next = remote->view.start_pos;
 		return PART_DELETED;
 	}
-	r = part_far_ask(rc, far, &l, &q);
+	r = part_remote_ask(rc, remote, &l, &q);
 	if (r && q)
 		*ret_next = (uint64_t)q->answer.v[0];
 	if (r)
 		return r;
 	if (!p->erasures)
-		fetch_next(rc, far, q);
+		fetch_next(rc, remote, q);
 	*ret = (struct part_bytes){ .mem = q->data.data + (pos - (uint64_t)q->from),
 				    .file = p->replica->serial,
 				    .os_fd = -1,
@@ -717,121 +723,122 @@ int part_far_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, si
 	return 0;
 }
 
-/* Decodes the next batch into far->decoded. With ret_epochs, it describes a batch or skip instead.
+/* Decodes the next batch into remote->decoded. With ret_epochs, it describes a batch or skip
+ * instead.
  */
 static int find_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
 		      struct batch_epochs *ret_epochs)
 {
 	int r = part_wake(p);
-	struct part_far *far = p->far;
+	struct part_remote *remote = p->remote;
 
 	while (!r) {
-		struct look l = { .what = LOOK_BATCHES, .v = { off } };
+		struct query l = { .what = QUERY_BATCHES, .v = { off } };
 		struct question *q;
 
-		if (far->has_view && off >= far->view.end)
+		if (remote->has_view && off >= remote->view.end)
 			return PART_AT_END;
-		if (far->has_view && off < far->view.start)
+		if (remote->has_view && off < remote->view.start)
 			return PART_DELETED;
-		r = part_far_ask(rc, far, &l, &q);
+		r = part_remote_ask(rc, remote, &l, &q);
 		/* The view has risen past the offset since that response. */
-		if (r == PART_AT_END && far->has_view) {
-			part_far_forget(far, q);
-			r = part_far_ask(rc, far, &l, &q);
+		if (r == PART_AT_END && remote->has_view) {
+			part_remote_forget(remote, q);
+			r = part_remote_ask(rc, remote, &l, &q);
 		}
 		if (!r && q->data.len)
 			r = ret_epochs ? remote_batch_epochs(&q->data, off, q->to, ret_epochs)
-				       : remote_batch_find(&far->decoded, &q->data, off, q->to);
+				       : remote_batch_find(&remote->decoded, &q->data, off, q->to);
 		off = r ? off : q->to;
 	}
 	if (r < 0)
 		return r;
-	off = ret_epochs ? ret_epochs->start : far->decoded.batch.head.base_offset;
-	return off < far->view.end ? 0 : PART_AT_END;
+	off = ret_epochs ? ret_epochs->start : remote->decoded.batch.head.base_offset;
+	return off < remote->view.end ? 0 : PART_AT_END;
 }
 
-int part_far_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
-		   const struct batch **ret)
+int part_remote_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
+		      const struct batch **ret)
 {
 	int r = find_batch(rc, p, off, NULL);
 
 	if (!r)
-		*ret = &p->far->decoded.batch;
+		*ret = &p->remote->decoded.batch;
 	return r;
 }
 
-int part_far_epochs(struct read_ctx *rc, struct be_partition *p, int64_t off,
-		    struct batch_epochs *ret)
+int part_remote_epochs(struct read_ctx *rc, struct be_partition *p, int64_t off,
+		       struct batch_epochs *ret)
 {
 	return find_batch(rc, p, off, ret);
 }
 
-int32_t part_far_epoch(const struct be_partition *p)
+int32_t part_remote_epoch(const struct be_partition *p)
 {
 	if (p->is_dormant)
 		return p->has_ends ? p->dormant.view_epoch : -1;
-	return p->far && p->far->has_view ? p->far->size.leader_epoch : -1;
+	return p->remote && p->remote->has_view ? p->remote->size.leader_epoch : -1;
 }
 
 /* ---- Switching between local and remote reads ---- */
 
-int part_far_begin(struct be_partition *p, bool has_view)
+int part_remote_begin(struct be_partition *p, bool has_view)
 {
 	struct part_size size = { 0 };
-	struct part_far *far;
+	struct part_remote *remote;
 
-	if (p->far)
+	if (p->remote)
 		return 0;
 	if (has_view && p->replica)
 		part_source_size(p->replica, &size);
-	far = calloc(1, sizeof(*far));
-	if (!far)
+	remote = calloc(1, sizeof(*remote));
+	if (!remote)
 		return -ENOMEM;
-	far->part = p;
-	list_init(&far->link);
-	list_init(&far->requests);
-	far->view = *part_view(p);
-	far->size = size;
-	far->has_view = has_view;
-	far->viewed_ms = INT64_MIN / 2;
-	far->fail_fast_ms = INT64_MIN;
-	p->far = far;
-	p->topic->all->far_leaders += has_view;
+	remote->part = p;
+	list_init(&remote->link);
+	list_init(&remote->requests);
+	remote->view = *part_view(p);
+	remote->size = size;
+	remote->has_view = has_view;
+	remote->viewed_ms = INT64_MIN / 2;
+	remote->fail_fast_ms = INT64_MIN;
+	p->remote = remote;
+	p->topic->all->source_changes += has_view;
 	p->is_open = true;
 	p->first_offset = INT64_MAX;
 	return 0;
 }
 
-void part_far_save(struct be_partition *p)
+void part_remote_save(struct be_partition *p)
 {
-	p->view = p->far->view;
-	p->has_ends = p->far->has_view;
-	p->dormant.view_epoch = p->far->size.leader_epoch;
+	p->view = p->remote->view;
+	p->has_ends = p->remote->has_view;
+	p->dormant.view_epoch = p->remote->size.leader_epoch;
 }
 
-/* part_far_begin() has copied the view. */
-void part_far_restore(struct be_partition *p)
+/* part_remote_begin() has copied the view. */
+void part_remote_restore(struct be_partition *p)
 {
-	p->far->has_view = p->has_ends;
-	p->far->size.leader_epoch = p->dormant.view_epoch;
-	part_far_on_set(p);
+	p->remote->has_view = p->has_ends;
+	p->remote->size.leader_epoch = p->dormant.view_epoch;
+	part_remote_on_set(p);
 }
 
-void part_far_free(struct be_partition *p)
+void part_remote_free(struct be_partition *p)
 {
-	struct part_far *far = p->far;
+	struct part_remote *remote = p->remote;
 
-	if (!far)
+	if (!remote)
 		return;
 	/* Waiters are retried, and then read the local log. */
-	LIST_FOREACH_SAFE(pos, tmp, &far->requests) {
+	LIST_FOREACH_SAFE(pos, tmp, &remote->requests) {
 		struct question *q = LIST_ENTRY(pos, struct question, link);
 
-		finish(far, q);
-		part_far_forget(far, q);
+		finish(remote, q);
+		part_remote_forget(remote, q);
 	}
-	list_remove(&far->link);
-	remote_batch_release(&far->decoded);
-	free(far);
-	p->far = NULL;
+	list_remove(&remote->link);
+	remote_batch_release(&remote->decoded);
+	free(remote);
+	p->remote = NULL;
 }

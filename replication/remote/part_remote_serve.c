@@ -25,9 +25,9 @@
 #define FIND_WORK 50000U
 
 struct remote_read {
-	struct list link; /* replica->lookings */
+	struct list link; /* replica->queries */
 	uint32_t node;
-	struct look look;
+	struct query query;
 	int64_t since_ms;
 	int64_t promised_end; /* the leader's, when the request arrived */
 	int64_t lease_ms;     /* it needs a read lease that begins after this time */
@@ -44,7 +44,7 @@ static int get_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos, 
 	uint64_t next = 0;
 	int r = 0;
 
-	max = MIN(max, LOOK_BYTES_MAX);
+	max = MIN(max, QUERY_BYTES_MAX);
 	while (!r && out->len < max) {
 		struct part_bytes b;
 
@@ -76,16 +76,16 @@ static int get_batches(struct read_ctx *rc, struct be_partition *p, int64_t off,
 		buf_reset(out);
 		if (off >= part_view(p)->end)
 			return PART_AT_END;
-		r = part_export(rc, p, off, LOOK_BYTES_MAX, out, &off);
+		r = part_export(rc, p, off, QUERY_BYTES_MAX, out, &off);
 	} while (!r && !le32_load(out->data));
-	if (r || !has_only_skips(out) || out->len < LOOK_BYTES_MAX / 2)
+	if (r || !has_only_skips(out) || out->len < QUERY_BYTES_MAX / 2)
 		return r;
 	/* A long run of skips is passed here, so that it takes only one request. */
 	r = part_record(rc, p, off, &next);
 	if (r && r != PART_AT_END)
 		return r;
 	buf_reset(out);
-	return part_export(rc, p, r ? part_view(p)->end - 1 : next.offset, LOOK_BYTES_MAX, out,
+	return part_export(rc, p, r ? part_view(p)->end - 1 : next.offset, QUERY_BYTES_MAX, out,
 			   &off);
 }
 
@@ -115,8 +115,8 @@ static int pass_damage(struct read_ctx *rc, struct be_partition *p, int64_t off,
 	return part_pass_damage(rc, p, off, &ret[0], &ret[1], &unused);
 }
 
-static int look(struct read_ctx *rc, struct be_partition *p, const struct look *l, int64_t *ret,
-		struct buf *out)
+static int query(struct read_ctx *rc, struct be_partition *p, const struct query *l, int64_t *ret,
+		 struct buf *out)
 {
 	const int64_t *v = l->v;
 	uint64_t pos = 0;
@@ -125,50 +125,50 @@ static int look(struct read_ctx *rc, struct be_partition *p, const struct look *
 	if (l->is_denied)
 		return -EACCES;
 	switch (l->what) {
-	case LOOK_VIEW:
+	case QUERY_VIEW:
 		break;
-	case LOOK_POS_OF:
+	case QUERY_POS_OF:
 		r = part_pos_of(rc, p, v[0], &pos);
 		ret[0] = (int64_t)pos;
 		break;
-	case LOOK_OFFSET_AT:
+	case QUERY_OFFSET_AT:
 		r = part_offset_at(rc, p, (uint64_t)v[0], &ret[0]);
 		break;
-	case LOOK_OFFSET_OF_TIME:
+	case QUERY_OFFSET_OF_TIME:
 		r = part_offset_of_time(rc, p, v[0], &ret[0]);
 		break;
-	case LOOK_FIND_TIME:
+	case QUERY_FIND_TIME:
 		r = find_time(rc, p, v, &ret[0]);
 		break;
-	case LOOK_BACK:
+	case QUERY_BACK:
 		r = (v[2] ? part_back_offsets : part_back)(rc, p, v[0], v[1], &ret[0], &ret[1]);
 		break;
-	case LOOK_SEEK_DATA:
+	case QUERY_SEEK_DATA:
 		r = part_seek_data(rc, p, (uint64_t)v[0], &pos);
 		ret[0] = (int64_t)pos;
 		break;
-	case LOOK_CUT:
+	case QUERY_CUT:
 		r = cut(rc, p, v, ret);
 		break;
-	case LOOK_PASS_DAMAGE:
+	case QUERY_PASS_DAMAGE:
 		r = pass_damage(rc, p, v[0], ret);
 		break;
-	case LOOK_BYTES:
+	case QUERY_BYTES:
 		r = get_bytes(rc, p, (uint64_t)v[0], (uint64_t)v[1], out, &ret[0]);
 		break;
-	case LOOK_BATCHES:
+	case QUERY_BATCHES:
 		r = get_batches(rc, p, v[0], out);
 		break;
-	case LOOK_KEY_RECORDS:
-	case LOOK_KEY_LAST:
-	case LOOK_KEY_BACK:
-	case LOOK_KEY_HASHES:
-	case LOOK_PREFIX_RECORDS:
-	case LOOK_KEY_PREFIXES:
-	case LOOK_KEY_LIST:
-		r = READ_STORE(rc, p, key_log_look(p, part_view(p), l, ret, out));
+	case QUERY_KEY_RECORDS:
+	case QUERY_KEY_LAST:
+	case QUERY_KEY_BACK:
+	case QUERY_KEY_HASHES:
+	case QUERY_PREFIX_RECORDS:
+	case QUERY_KEY_PREFIXES:
+	case QUERY_KEY_LIST:
+		r = READ_STORE(rc, p, key_log_query(p, part_view(p), l, ret, out));
 		break;
-	case LOOK_WHAT_CNT:
+	case QUERY_KIND_CNT:
 		break;
 	}
 	return r;
@@ -178,11 +178,11 @@ static void remote_read_free(struct parts *all, struct remote_read *k)
 {
 	list_remove(&k->link);
 	free(k);
-	all->looking_cnt--;
+	all->query_cnt--;
 }
 
 /* A long message loses its middle, because it may end in the name of an object. */
-static void put_sentence(struct look_answer *a, const char *text)
+static void put_sentence(struct query_answer *a, const char *text)
 {
 	size_t len = strlen(text);
 
@@ -196,33 +196,33 @@ static void put_sentence(struct look_answer *a, const char *text)
 static void respond_busy(struct be_partition *p, const struct remote_read *k)
 {
 	struct parts *all = p->topic->all;
-	const struct look_answer a = { .id = k->look.id, .err = -EBUSY };
+	const struct query_answer a = { .id = k->query.id, .err = -EBUSY };
 
-	all->events.seen(all->events.ctx, p, k->node, &a, NULL, 0);
+	all->events.respond(all->events.ctx, p, k->node, &a, NULL, 0);
 }
 
 /* Sends the response and frees the request. */
-static void respond(struct be_partition *p, struct remote_read *k, struct look_answer *a,
+static void respond(struct be_partition *p, struct remote_read *k, struct query_answer *a,
 		    const struct buf *data)
 {
 	struct parts *all = p->topic->all;
 
-	a->id = k->look.id;
+	a->id = k->query.id;
 	a->view = *part_view(p);
 	/* A later read reports the error. */
 	if (p->log && part_size(p, &a->size) && !a->err)
 		a->size.mtime_ms = 0;
 	a->size.leader_epoch = part_matched_epoch(p);
 	put_sentence(a, part_error(p, a->err));
-	all->events.seen(all->events.ctx, p, k->node, a, data->data, a->err ? 0 : data->len);
+	all->events.respond(all->events.ctx, p, k->node, a, data->data, a->err ? 0 : data->len);
 	remote_read_free(all, k);
 }
 
 /* Whether this replica has every record that the requester knows of. The requester takes the view
  * for the committed end, and its metadata may not show that a follower has lost records. */
-static bool can_serve(struct be_partition *p, const struct look *l)
+static bool can_serve(struct be_partition *p, const struct query *l)
 {
-	if (!p->log || p->far || p->topic->all->is_rejoining)
+	if (!p->log || p->remote || p->topic->all->is_rejoining)
 		return false;
 	if (replica_leads(&p->replica->r))
 		return part_is_led(p);
@@ -235,8 +235,8 @@ static bool has_news(const struct parts *all, struct be_partition *p, const stru
 {
 	const struct part_view *v = part_view(p);
 
-	return k->look.what != LOOK_VIEW || v->start != k->look.v[0] || v->end != k->look.v[1] ||
-	       all->mono_ms - k->since_ms >= KEEPALIVE_MS;
+	return k->query.what != QUERY_VIEW || v->start != k->query.v[0] ||
+	       v->end != k->query.v[1] || all->mono_ms - k->since_ms >= KEEPALIVE_MS;
 }
 
 static void prefetch(struct read_ctx *rc, struct part_replica *pr, struct remote_read *k)
@@ -247,7 +247,7 @@ static void prefetch(struct read_ctx *rc, struct part_replica *pr, struct remote
 		k->is_busy = true;
 		respond_busy(pr->part, k);
 	}
-	k->is_cold = replica_wait_begin(pr, part_fetch(rc, all, &pr->look_wait.done));
+	k->is_cold = replica_wait_begin(pr, part_fetch(rc, all, &pr->query_wait.done));
 	k->may_block = !k->is_cold || ++k->warm_cnt >= DISK_MISSES_MAX;
 }
 
@@ -255,11 +255,11 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 {
 	struct parts *all = pr->part->topic->all;
 	struct read_ctx rc = { .may_block = k->may_block };
-	struct look_answer a = { 0 };
+	struct query_answer a = { 0 };
 	struct buf out;
 
 	buf_init(&out);
-	if (!can_serve(pr->part, &k->look)) {
+	if (!can_serve(pr->part, &k->query)) {
 		a.err = -EAGAIN;
 		respond(pr->part, k, &a, &out);
 		return;
@@ -270,10 +270,10 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 	}
 	if (part_sure_awaits(pr, k->promised_end) || !has_news(all, pr->part, k))
 		return;
-	a.err = look(&rc, pr->part, &k->look, a.v, &out);
+	a.err = query(&rc, pr->part, &k->query, a.v, &out);
 	/* The wait above has timed out. */
-	if (k->look.what == LOOK_VIEW)
-		a.v[0] = pr->seen < k->promised_end && part_has_promises(pr->part);
+	if (k->query.what == QUERY_VIEW)
+		a.v[0] = pr->visible < k->promised_end && part_has_promises(pr->part);
 	if (a.err == -EAGAIN)
 		prefetch(&rc, pr, k);
 	else if (a.err == -EBUSY)
@@ -283,17 +283,17 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 	buf_fini(&out);
 }
 
-void part_on_look(struct be_partition *p, uint32_t node, const struct look *l)
+void part_on_query(struct be_partition *p, uint32_t node, const struct query *l)
 {
 	struct parts *all = p->topic->all;
 	struct remote_read *k;
 
 	/* Drop a request that comes too early or exceeds the limit. The sender retries. */
-	if (!p->replica || all->looking_cnt >= PENDING_CNT_MAX || part_wake(p))
+	if (!p->replica || all->query_cnt >= PENDING_CNT_MAX || part_wake(p))
 		return;
-	LIST_FOREACH(pos, &p->replica->lookings) {
+	LIST_FOREACH(pos, &p->replica->queries) {
 		k = LIST_ENTRY(pos, struct remote_read, link);
-		if (k->is_busy && k->node == node && k->look.id == l->id) {
+		if (k->is_busy && k->node == node && k->query.id == l->id) {
 			respond_busy(p, k);
 			return;
 		}
@@ -301,25 +301,25 @@ void part_on_look(struct be_partition *p, uint32_t node, const struct look *l)
 	k = malloc(sizeof(*k) + l->key.len);
 	if (!k)
 		return;
-	*k = (struct remote_read){ .node = node, .look = *l, .since_ms = all->mono_ms };
+	*k = (struct remote_read){ .node = node, .query = *l, .since_ms = all->mono_ms };
 	k->promised_end = p->replica->r.promised;
 	k->lease_ms = parts_hold_lease(all) ? INT64_MIN : all->lease.wanted_ms - LEASE_MS;
-	look_keep_key(&k->look, k->key);
+	query_keep_key(&k->query, k->key);
 	list_init(&k->link);
-	list_put(&p->replica->lookings, &k->link);
-	all->looking_cnt++;
+	list_put(&p->replica->queries, &k->link);
+	all->query_cnt++;
 	serve(p->replica, k);
 }
 
-void part_look_done(struct part_replica *pr)
+void part_query_done(struct part_replica *pr)
 {
-	LIST_FOREACH(pos, &pr->lookings)
+	LIST_FOREACH(pos, &pr->queries)
 		LIST_ENTRY(pos, struct remote_read, link)->is_cold = false;
 }
 
-void part_look_step(struct part_replica *pr)
+void part_query_step(struct part_replica *pr)
 {
-	LIST_FOREACH_SAFE(pos, tmp, &pr->lookings) {
+	LIST_FOREACH_SAFE(pos, tmp, &pr->queries) {
 		struct remote_read *k = LIST_ENTRY(pos, struct remote_read, link);
 
 		if (!k->is_cold)
@@ -327,8 +327,8 @@ void part_look_step(struct part_replica *pr)
 	}
 }
 
-void part_look_free(struct part_replica *pr)
+void part_query_free(struct part_replica *pr)
 {
-	LIST_FOREACH_SAFE(pos, tmp, &pr->lookings)
+	LIST_FOREACH_SAFE(pos, tmp, &pr->queries)
 		remote_read_free(pr->part->topic->all, LIST_ENTRY(pos, struct remote_read, link));
 }

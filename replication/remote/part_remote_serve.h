@@ -8,65 +8,65 @@
 #include "replication/keys/part_keys.h"
 
 /* Maximum size of a response, unless a single batch is larger. */
-#define LOOK_BYTES_MAX (1U * MIB)
+#define QUERY_BYTES_MAX (1U * MIB)
 
-enum look_what {
-	LOOK_VIEW,	     /* start, end: responds when the view differs, or after a timeout */
-	LOOK_POS_OF,	     /* offset */
-	LOOK_OFFSET_AT,	     /* position */
-	LOOK_OFFSET_OF_TIME, /* time */
-	LOOK_FIND_TIME,	     /* from_ms, to_ms, inside, off, stop */
-	LOOK_BACK,	     /* offset, n, whether skips count */
-	LOOK_SEEK_DATA,	     /* position */
-	LOOK_CUT,	     /* from, from_off, to */
-	LOOK_PASS_DAMAGE,    /* offset */
-	LOOK_BYTES,	     /* position, length: returns these bytes of the partition file */
-	LOOK_BATCHES,	     /* offset: returns an export (store/replica/copy.h) */
+enum query_kind {
+	QUERY_VIEW,	      /* start, end: responds when the view differs, or after a timeout */
+	QUERY_POS_OF,	      /* offset */
+	QUERY_OFFSET_AT,      /* position */
+	QUERY_OFFSET_OF_TIME, /* time */
+	QUERY_FIND_TIME,      /* from_ms, to_ms, inside, off, stop */
+	QUERY_BACK,	      /* offset, n, whether skips count */
+	QUERY_SEEK_DATA,      /* position */
+	QUERY_CUT,	      /* from, from_off, to */
+	QUERY_PASS_DAMAGE,    /* offset */
+	QUERY_BYTES,	      /* position, length: returns these bytes of the partition file */
+	QUERY_BATCHES,	      /* offset: returns an export (store/replica/copy.h) */
 	/* The rest require key.index. */
-	LOOK_KEY_RECORDS,    /* offset: returns the key's records up to the offset in the result */
-	LOOK_KEY_LAST,	     /* returns the key's newest record */
-	LOOK_KEY_BACK,	     /* offset, n */
-	LOOK_KEY_HASHES,     /* offset: returns the hashes of all keys, likewise up to an offset */
-	LOOK_PREFIX_RECORDS, /* like LOOK_KEY_RECORDS, for all keys with a prefix */
-	LOOK_KEY_PREFIXES,   /* offset, n: like LOOK_KEY_HASHES, with up to n bytes of each key */
-	/* end, length of the prefix, enum look_list_flags, n: returns up to n items. The key is the
-	 * prefix, or with LOOK_LIST_AFTER a name that starts with it. The results are whether no
-	 * item follows, the position of the last item, and the number of items. */
-	LOOK_KEY_LIST,
-	LOOK_WHAT_CNT,
+	QUERY_KEY_RECORDS,    /* offset: returns the key's records up to the offset in the result */
+	QUERY_KEY_LAST,	      /* returns the key's newest record */
+	QUERY_KEY_BACK,	      /* offset, n */
+	QUERY_KEY_HASHES,     /* offset: returns the hashes of all keys, likewise up to an offset */
+	QUERY_PREFIX_RECORDS, /* like QUERY_KEY_RECORDS, for all keys with a prefix */
+	QUERY_KEY_PREFIXES,   /* offset, n: like QUERY_KEY_HASHES, with up to n bytes of each key */
+	/* end, length of the prefix, enum query_list_flags, n: returns up to n items. The key is
+	 * the prefix, or with QUERY_LIST_AFTER a name that starts with it. The results are whether
+	 * no item follows, the position of the last item, and the number of items. */
+	QUERY_KEY_LIST,
+	QUERY_KIND_CNT,
 };
 
-enum look_list_flags { LOOK_LIST_AFTER = 1, LOOK_LIST_RECORDS = 2 };
+enum query_list_flags { QUERY_LIST_AFTER = 1, QUERY_LIST_RECORDS = 2 };
 
-static inline bool look_is_by_key(enum look_what what)
+static inline bool query_is_by_key(enum query_kind what)
 {
-	return what >= LOOK_KEY_RECORDS;
+	return what >= QUERY_KEY_RECORDS;
 }
 
 /* Whether the response has the matching records of a range of offsets. */
-static inline bool look_has_records(enum look_what what)
+static inline bool query_has_records(enum query_kind what)
 {
-	return what == LOOK_KEY_RECORDS || what == LOOK_PREFIX_RECORDS;
+	return what == QUERY_KEY_RECORDS || what == QUERY_PREFIX_RECORDS;
 }
 
-struct look {
+struct query {
 	uint64_t id; /* echoed in the response */
 	int64_t end; /* the requester's view end; a replica behind it must not serve the request */
-	enum look_what what;
+	enum query_kind what;
 	int64_t v[5];
 	bool is_denied; /* not sent; the receiver has found that the requester may not read */
-	struct record_key key; /* borrowed; empty unless look_is_by_key() */
+	struct record_key key; /* borrowed; empty unless query_is_by_key() */
 };
 
 /* Copies the key to `room`, so that the request can be kept. */
-static inline void look_keep_key(struct look *l, uint8_t *room)
+static inline void query_keep_key(struct query *l, uint8_t *room)
 {
 	if (l->key.len)
 		memcpy(room, l->key.data, l->key.len);
 	l->key.data = room;
 }
 
-struct look_answer {
+struct query_answer {
 	uint64_t id;
 	/* The call's return value. -EAGAIN: try another replica. -EBUSY: the replica is waiting for
 	 * the bucket or for its key index, and another response follows. */

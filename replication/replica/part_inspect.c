@@ -76,7 +76,7 @@ int part_producers(struct be_partition *p, struct part_scan *scan, struct buf *o
 	struct store *store = p->topic->all->store;
 	int r = 0;
 
-	PRE(p->log && !p->far);
+	PRE(p->log && !p->remote);
 	/* A new leader may have replaced the records that were read so far. */
 	if (scan->epoch != part_leader_epoch(p) || scan->table.offset > part_written(p))
 		part_scan_fini(scan);

@@ -3,7 +3,7 @@
  *
  *   hosted    It has a local replica.
  *   remote    Only other brokers have replicas. It has a struct part_replica for appends and a
- *             struct part_far for reads.
+ *             struct part_remote for reads.
  *   dormant   Like remote, but unused, as most partitions of a large cluster are. It has only its
  *             struct be_partition, and the rest is looked up in the metadata.
  *
@@ -27,9 +27,9 @@ static const struct part_replica placeholder = { .r.self = UINT32_MAX, .r.set.ep
 
 static void put_placeholders(struct be_partition *p, uint32_t leader, int32_t epoch)
 {
-	PRE(!p->replica && !p->far && !p->log && !p->opening);
+	PRE(!p->replica && !p->remote && !p->log && !p->opening);
 	p->replica = (struct part_replica *)&placeholder;
-	p->far = (struct part_far *)&part_far_placeholder;
+	p->remote = (struct part_remote *)&part_remote_placeholder;
 	p->is_dormant = p->is_open = true;
 	p->dormant.leader = leader;
 	p->dormant.epoch = epoch;
@@ -40,7 +40,7 @@ void part_drop_placeholders(struct be_partition *p)
 	if (!p->is_dormant)
 		return;
 	p->replica = NULL;
-	p->far = NULL;
+	p->remote = NULL;
 	p->is_dormant = false;
 }
 
@@ -90,7 +90,7 @@ static int make_remote(struct be_partition *p)
 	if (!pr)
 		return -ENOMEM;
 	part_drop_placeholders(p);
-	if (part_far_begin(p, false)) {
+	if (part_remote_begin(p, false)) {
 		part_replica_free(pr, 0);
 		put_placeholders(p, p->dormant.leader, p->dormant.epoch);
 		return -ENOMEM;
@@ -100,7 +100,7 @@ static int make_remote(struct be_partition *p)
 	replica_on_set(&pr->r, s, NULL, all->mono_ms);
 	if (p->is_elsewhere)
 		set_hosted(pr, false);
-	part_far_restore(p);
+	part_remote_restore(p);
 	return 0;
 }
 
@@ -120,11 +120,11 @@ void part_try_sleep(struct part_replica *pr)
 	int32_t epoch = part_leader_epoch(p);
 
 	/* After an append, the sequence number and the request ID must never start again. */
-	if (pr->id || !p->far || p->log || p->opening || !list_is_empty(&pr->trims) ||
+	if (pr->id || !p->remote || p->log || p->opening || !list_is_empty(&pr->trims) ||
 	    part_has_waiters(p))
 		return;
-	part_far_save(p);
-	part_far_free(p);
+	part_remote_save(p);
+	part_remote_free(p);
 	part_replica_free(pr, 0);
 	p->replica = NULL;
 	put_placeholders(p, leader, epoch);
@@ -132,7 +132,7 @@ void part_try_sleep(struct part_replica *pr)
 
 static bool is_new(const struct be_partition *p)
 {
-	return !p->replica && !p->far && !p->log && !p->opening;
+	return !p->replica && !p->remote && !p->log && !p->opening;
 }
 
 static void start_dormant(struct be_partition *p)
@@ -210,7 +210,7 @@ static int drop_local_replica(struct be_partition *p)
 {
 	struct be_topic *t = p->topic;
 	bool had_copy = p->log || p->opening;
-	int r = part_far_begin(p, p->log);
+	int r = part_remote_begin(p, p->log);
 
 	if (r || !had_copy)
 		return r;
@@ -267,7 +267,7 @@ int part_restore(struct be_partition *p, bool is_member)
 		return -ENOMEM;
 	if (!is_member || p->replica->is_blank ||
 	    store_has(t->all->store, t->home, t->id, p->number, &has_log) || !has_log)
-		return part_far_begin(p, false);
+		return part_remote_begin(p, false);
 	set_hosted(p->replica, true);
 	part_open_soon(p);
 	return 0;

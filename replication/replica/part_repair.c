@@ -298,7 +298,7 @@ static void request(struct part_replica *pr, int64_t offset)
 		rp->tries = rp->refused = 0;
 		store_skip_lack(pr->part->log);
 	} else if (node) {
-		all->events.lack(all->events.ctx, pr->part, node, offset);
+		all->events.ask_repair(all->events.ctx, pr->part, node, offset);
 	}
 }
 
@@ -314,7 +314,7 @@ static int64_t next_lack(struct part_replica *pr)
 	return offset;
 }
 
-void part_mend_step(struct part_replica *pr)
+void part_repair_step(struct part_replica *pr)
 {
 	struct parts *all = all_of(pr);
 	struct plog *log = pr->part->log;
@@ -369,7 +369,7 @@ static void on_refusal(struct part_replica *pr, uint32_t node)
 		all->events.on_risen(all->events.ctx, pr->part, true);
 }
 
-void part_on_mend(struct be_partition *p, uint32_t node, const void *batches, size_t len)
+void part_on_repair(struct be_partition *p, uint32_t node, const void *batches, size_t len)
 {
 	struct parts *all = p->topic->all;
 	struct plog *log = p->log;
@@ -417,9 +417,9 @@ static int export_committed(struct read_ctx *rc, struct be_partition *p, int64_t
 {
 	for (size_t max_len = RESPONSE_BYTES;; max_len /= 4) {
 		int64_t next;
-		int r = p->far ? store_export(p->topic->all->store, p->log, offset, max_len, out,
-					      &next)
-			       : part_export(rc, p, offset, max_len, out, &next);
+		int r = p->remote ? store_export(p->topic->all->store, p->log, offset, max_len, out,
+						 &next)
+				  : part_export(rc, p, offset, max_len, out, &next);
 
 		if (r == -EIO)
 			r = plog_export_gap(p->log, offset, out, &next);
@@ -448,11 +448,11 @@ static int announce_purge(struct be_partition *p, uint32_t node, int64_t offset,
 		return r;
 	le64_store(notice, (uint64_t)offset);
 	le64_store(notice + 8, (uint64_t)end);
-	events->mend(events->ctx, p, node, notice, sizeof(notice));
+	events->give_repair(events->ctx, p, node, notice, sizeof(notice));
 	return 0;
 }
 
-void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t purged_end)
+void part_on_repair_query(struct be_partition *p, uint32_t node, int64_t offset, int64_t purged_end)
 {
 	struct parts *all = p->topic->all;
 	struct read_ctx rc = { .may_block = true };
@@ -475,9 +475,9 @@ void part_on_lack(struct be_partition *p, uint32_t node, int64_t offset, int64_t
 		r = buf_err(&b);
 	}
 	if (!r)
-		all->events.mend(all->events.ctx, p, node, b.data, b.len);
+		all->events.give_repair(all->events.ctx, p, node, b.data, b.len);
 	/* The records are being downloaded from the bucket, and the request will be repeated. */
-	else if (r == -EAGAIN && !p->far)
+	else if (r == -EAGAIN && !p->remote)
 		part_defer(&rc, p);
 	buf_fini(&b);
 }

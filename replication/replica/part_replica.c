@@ -87,21 +87,21 @@ void part_replica_show(struct part_replica *pr)
 	if (replica_leads(&pr->r))
 		replica_on_watermark(&pr->r, MIN(pr->committed_end, pr->r.elected_end));
 	to = MIN(pr->r.watermark, p->log->next_offset);
-	has_risen = to > pr->seen;
-	if (has_risen && find_pos(pr, to, &pr->seen_pos)) {
+	has_risen = to > pr->visible;
+	if (has_risen && find_pos(pr, to, &pr->visible_pos)) {
 		LOG_AT(LOG_ERROR, p->log->dir, -EIO,
 		       "cannot locate the high watermark in the log: %s", p->log->fault);
 		return;
 	}
 	/* Readers use this byte position without a further check. */
-	ERGO(has_risen, pr->seen_pos <= p->log->end_pos);
-	pr->seen = MAX(pr->seen, to);
+	ERGO(has_risen, pr->visible_pos <= p->log->end_pos);
+	pr->visible = MAX(pr->visible, to);
 	all_of(pr)->has_unsaved |= has_risen;
-	p->log->watermark = MAX(pr->seen, p->log->start_offset);
+	p->log->watermark = MAX(pr->visible, p->log->start_offset);
 	p->log->is_unconfirmed &= !pr->is_current && !part_is_led(p);
 	part_source_step(pr);
 	is_settled = notify_settled(pr);
-	part_sure_look(pr, has_risen);
+	part_sure_update(pr, has_risen);
 	if (has_risen || is_settled)
 		all_of(pr)->events.on_risen(all_of(pr)->events.ctx, p, true);
 }
@@ -125,7 +125,7 @@ bool part_replica_acknowledge(struct part_replica *pr, enum part_until until, in
 	pr->plain_end = MAX(pr->plain_end, end);
 	if (!replica_promise(&pr->r, end))
 		return false;
-	part_sure_look(pr, false);
+	part_sure_update(pr, false);
 	return true;
 }
 
@@ -208,7 +208,7 @@ static bool is_unread(struct part_replica *pr)
 
 	if (p->bytes_out != pr->read_bytes || !list_is_empty(&p->waiting) ||
 	    !list_is_empty(&p->feeds) || !list_is_empty(&p->fetchers) ||
-	    !list_is_empty(&pr->lookings) || p->key_watches || p->topic->queues ||
+	    !list_is_empty(&pr->queries) || p->key_watches || p->topic->queues ||
 	    p->topic->internal || p->topic->tiering)
 		pr->read_ms = all_of(pr)->mono_ms;
 	pr->read_bytes = p->bytes_out;
@@ -256,10 +256,10 @@ void part_replica_on_cut(struct part_replica *pr)
 	pr->uncopyable_end = 0;
 	remember_end(pr);
 	part_report_log(pr);
-	if (pr->seen <= log->next_offset)
+	if (pr->visible <= log->next_offset)
 		return;
-	pr->seen = log->watermark = log->next_offset;
-	pr->seen_pos = log->end_pos;
+	pr->visible = log->watermark = log->next_offset;
+	pr->visible_pos = log->end_pos;
 	pr->was_settled = false;
 	all_of(pr)->has_unsaved = true;
 }
@@ -283,7 +283,7 @@ static int truncate_log(struct part_replica *pr, int64_t to)
 	       "truncated from offset %lld to %lld: the log diverged from the leader of epoch %d",
 	       (long long)end, (long long)log->next_offset, pr->r.set.epoch);
 	/* All in-sync replicas lost these records, although readers may have seen them. */
-	pr->part->may_have_lost |= pr->seen > log->next_offset;
+	pr->part->may_have_lost |= pr->visible > log->next_offset;
 	part_replica_on_cut(pr);
 	POST(log->next_offset < end && pr->r.watermark <= log->next_offset);
 	return 0;
@@ -317,8 +317,8 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	all_of(pr)->copies.truncations++;
 	pr->end_cnt = 0;
 	pr->part->was_truncated = true;
-	pr->seen = 0;
-	pr->seen_pos = 0;
+	pr->visible = 0;
+	pr->visible_pos = 0;
 	all_of(pr)->has_unsaved = true;
 	remember_end(pr);
 	part_report_log(pr);
@@ -522,7 +522,7 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 static bool can_rest(const struct part_replica *pr)
 {
 	return !pr->r.set.leader || (replica_has_all(&pr->r) && !needs_watermark(pr) &&
-				     !pr->told_err && !pr->told_full && !pr->part->far);
+				     !pr->told_err && !pr->told_full && !pr->part->remote);
 }
 
 bool part_follow_is_idle(const struct part_replica *pr)
@@ -558,16 +558,16 @@ void part_replica_step(struct part_replica *pr)
 	WORK_ON_LOG(pr->part->log);
 	if (!pr->part->log || !replica_leads(&pr->r))
 		list_remove(&pr->late);
-	part_far_tend(pr->part);
+	part_remote_tend(pr->part);
 	part_reopen_step(pr);
 	if (!pr->part->log || all_of(pr)->is_rejoining) {
-		part_sure_look(pr, false);
-		part_look_step(pr);
+		part_sure_update(pr, false);
+		part_query_step(pr);
 		part_send_step(pr);
 		return;
 	}
 	part_replica_show(pr);
-	part_replica_look_at_disk(pr);
+	part_replica_check_disk(pr);
 	part_rebuild_step(pr);
 	if (pr->cold_start && !pr->is_cold) {
 		int64_t start = pr->cold_start;
@@ -590,17 +590,17 @@ void part_replica_step(struct part_replica *pr)
 		follow(pr);
 	}
 	/* Notify remote readers of new records before acknowledging their writers. */
-	part_look_step(pr);
+	part_query_step(pr);
 	part_lead_step(pr);
 	part_send_step(pr);
-	part_mend_step(pr);
+	part_repair_step(pr);
 	part_trim_confirm(pr);
 }
 
 static void on_looked(struct part_replica *pr)
 {
 	part_replica_touch(pr);
-	part_look_done(pr);
+	part_query_done(pr);
 }
 
 static void on_read(struct part_replica *pr)
@@ -649,8 +649,8 @@ void part_replica_opened(struct be_partition *p)
 	pr->asked_ms = INT64_MIN;
 	log->leader_epoch = pr->r.set.epoch;
 	log->is_unconfirmed = true;
-	pr->seen = log->watermark = log->start_offset;
-	pr->seen_pos = log->start_pos;
+	pr->visible = log->watermark = log->start_offset;
+	pr->visible_pos = log->start_pos;
 	replica_on_watermark(&pr->r, part_kept_find(p));
 	part_feed_begin(pr);
 	part_source_on_opened(pr);
@@ -681,12 +681,12 @@ struct part_replica *part_replica_new(struct be_partition *p, uint64_t incarnati
 	list_init(&pr->deferred);
 	list_init(&pr->unsure);
 	list_init(&pr->askings);
-	list_init(&pr->lookings);
+	list_init(&pr->queries);
 	list_init(&pr->leased);
 	list_init(&pr->trims);
 	replica_wait_init(&pr->sync_wait, pr, on_synced);
 	replica_wait_init(&pr->read_wait, pr, on_read);
-	replica_wait_init(&pr->look_wait, pr, on_looked);
+	replica_wait_init(&pr->query_wait, pr, on_looked);
 	list_put(&all->replicas, &pr->link);
 	pr->serial = ++all->replica_serial;
 	replica_init(&pr->r, all->self, incarnation, all->lag_ms);
@@ -772,9 +772,9 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 			parts_let_go(all);
 		part_lead_end(pr);
 		part_send_anew(pr);
-		part_far_anew(p);
+		part_remote_anew(p);
 	}
-	part_far_on_set(p);
+	part_remote_on_set(p);
 	if (list_is_empty(&pr->sendings))
 		part_replica_queue(pr);
 	else
@@ -799,7 +799,7 @@ void part_replica_free(struct part_replica *pr, int err)
 	if (!pr)
 		return;
 	part_send_free(pr, err);
-	part_look_free(pr);
+	part_query_free(pr);
 	part_lead_end(pr);
 	part_sure_end(pr);
 	timer_cancel(&pr->patience);

@@ -137,7 +137,7 @@ struct part_replica {
 	unsigned awaited_since;
 	unsigned election_due; /* parts.tended_cnt at which reads stop waiting for one; 0: none */
 	bool is_given_up;      /* the read barrier has timed out */
-	struct list lookings;  /* for part_remote_serve.c: pending remote reads */
+	struct list queries;   /* for part_remote_serve.c: pending remote reads */
 	struct list leased;    /* all->lease.served */
 	struct replica_repair repair;
 	/* part_source.c: the end of the newest committed write that this mount acknowledged, and
@@ -145,11 +145,11 @@ struct part_replica {
 	int64_t acked_end;
 	int64_t committed_end; /* the same without the writes that were only replicated */
 	int32_t acked_epoch;
-	int64_t seen; /* the high watermark that the view shows, and its position */
-	uint64_t seen_pos;
+	int64_t visible; /* the high watermark that the view shows, and its position */
+	uint64_t visible_pos;
 	/* A sync; a read for a follower, or a raise of the log start; a read for a remote reader.
 	 */
-	struct replica_wait sync_wait, read_wait, look_wait;
+	struct replica_wait sync_wait, read_wait, query_wait;
 	unsigned wait_cnt;   /* outstanding operations */
 	uint32_t trim_asker; /* the node that waits for the log start trim_offset, or 0 */
 	int64_t trim_offset;
@@ -227,12 +227,12 @@ bool part_prefetch_offset(struct part_replica *pr, int64_t offset);
 /* part_placement.c */
 /* Continues to delete a replica that has moved away. */
 void part_drop_step(struct part_replica *pr);
-/* Call this before using p->replica or p->far, unless the partition has a local log. Does nothing
- * on a standalone broker. Fails with -ENOMEM, or with -ESTALE if the topic was deleted. */
+/* Call this before using p->replica or p->remote, unless the partition has a local log. Does
+ * nothing on a standalone broker. Fails with -ENOMEM, or with -ESTALE if the topic was deleted. */
 MUST_CHECK int part_wake(struct be_partition *p);
 /* Makes an unused partition without a local replica dormant, if it can be. */
 void part_try_sleep(struct part_replica *pr);
-/* Clears p->replica and p->far if they are placeholders. */
+/* Clears p->replica and p->remote if they are placeholders. */
 void part_drop_placeholders(struct be_partition *p);
 /* The metadata of a replicated partition, even a dormant one. The result may point to scratch. */
 const struct replica_set *part_set(const struct be_partition *p, struct replica_set *scratch);
@@ -294,7 +294,7 @@ bool parts_can_feed(const struct parts *all);
 
 /* part_read_barrier.c */
 /* Reevaluates the read barrier after the partition's state may have changed. */
-void part_sure_look(struct part_replica *pr, bool has_risen);
+void part_sure_update(struct part_replica *pr, bool has_risen);
 void part_sure_end(struct part_replica *pr);
 /* Whether a follower's high watermark covers the records that earlier leaders may have committed.
  */
@@ -333,7 +333,7 @@ void parts_trim_free(struct parts *all);
 
 /* part_repair.c */
 /* Advances the repair of an open log, if it is corrupt. */
-void part_mend_step(struct part_replica *pr);
+void part_repair_step(struct part_replica *pr);
 /* Opens the log again, if opening it has failed. */
 void part_reopen_step(struct part_replica *pr);
 void part_repair_on_opened(struct part_replica *pr);
@@ -395,7 +395,7 @@ void part_send_free(struct part_replica *pr, int err);
 /* Like part_check(), for the leader. Returns -EAGAIN as replica_check() does. */
 MUST_CHECK int part_replica_check(const struct be_partition *p, struct be_why *why);
 /* Updates whether the local disk is considered full. */
-void part_replica_look_at_disk(struct part_replica *pr);
+void part_replica_check_disk(struct part_replica *pr);
 /* Call after a write failed for lack of disk space. */
 void part_replica_on_full(struct part_replica *pr);
 /* Appends to the leader's log, or finds that the append is already stored. *ret_end is the offset
@@ -440,65 +440,65 @@ MUST_CHECK int part_export_log(struct read_ctx *rc, struct be_partition *p, int6
 
 /* part_remote_serve.c */
 /* Call after a disk read for a remote reader has finished. */
-void part_look_done(struct part_replica *pr);
+void part_query_done(struct part_replica *pr);
 /* Responds to the pending remote reads that are ready. */
-void part_look_step(struct part_replica *pr);
-void part_look_free(struct part_replica *pr);
+void part_query_step(struct part_replica *pr);
+void part_query_free(struct part_replica *pr);
 
-/* part_remote_read.c: for partitions that are read remotely (p->far) */
+/* part_remote_read.c: for partitions that are read remotely (p->remote) */
 /* The state of a dormant partition: no requests, no size and no error. */
-extern const struct part_far part_far_placeholder;
+extern const struct part_remote part_remote_placeholder;
 /* Move the remote view into the partition, and back into new remote read state. */
-void part_far_save(struct be_partition *p);
-void part_far_restore(struct be_partition *p);
+void part_remote_save(struct be_partition *p);
+void part_remote_restore(struct be_partition *p);
 /* Switches to remote reads. Harmless if repeated. has_view: the local view is valid as the initial
  * remote view. Can fail with -ENOMEM. */
-MUST_CHECK int part_far_begin(struct be_partition *p, bool has_view);
+MUST_CHECK int part_remote_begin(struct be_partition *p, bool has_view);
 /* Ends remote reads, for a switch to local reads or a deletion. Harmless if reads are local. */
-void part_far_free(struct be_partition *p);
+void part_remote_free(struct be_partition *p);
 /* Sends the requests that are due, and starts a new round. A pause of this process since the last
  * call does not count toward their timeouts. */
-void part_far_step(struct parts *all, int64_t paused_ms);
+void part_remote_step(struct parts *all, int64_t paused_ms);
 /* Fails all pending requests. */
-void part_far_give_up(struct parts *all);
+void part_remote_give_up(struct parts *all);
 /* Call periodically. Keeps the view up to date while readers wait for new records. */
-void part_far_tend(struct be_partition *p);
+void part_remote_tend(struct be_partition *p);
 /* Whether the partition is read remotely, and has readers or requests. */
-bool part_far_is_active(const struct be_partition *p);
+bool part_remote_is_active(const struct be_partition *p);
 /* The leader or the live brokers have changed: schedules all requests to be sent again. */
-void part_far_anew(struct be_partition *p);
+void part_remote_anew(struct be_partition *p);
 /* Drops the responses that have records, including those that are on their way. */
-void part_far_discard(struct be_partition *p);
+void part_remote_discard(struct be_partition *p);
 /* The metadata, or the set of reachable brokers, may have changed. */
-void part_far_on_set(struct be_partition *p);
+void part_remote_on_set(struct be_partition *p);
 /* After MISS_REMOTE: those who wait for the response, or NULL if it is no longer awaited. */
-struct list *part_far_waiters(const struct read_ctx *rc);
+struct list *part_remote_waiters(const struct read_ctx *rc);
 /* Whether the read has missed a response, and the replica is waiting for the bucket. */
-bool part_far_miss_is_cold(const struct read_ctx *rc);
+bool part_remote_miss_is_cold(const struct read_ctx *rc);
 /* Whether a request has had no response for PARTS_STATUS_MS. */
-bool part_far_is_slow(const struct be_partition *p);
+bool part_remote_is_slow(const struct be_partition *p);
 /* Whether the view of a lagging replica has not been confirmed by a current one. */
-bool part_far_is_unconfirmed(const struct be_partition *p);
+bool part_remote_is_unconfirmed(const struct be_partition *p);
 /* Whether the view ends before a write that the leader has acknowledged, but cannot commit. */
-bool part_far_lacks_write(const struct be_partition *p);
+bool part_remote_lacks_write(const struct be_partition *p);
 /* The end of the view. Unlike part_view(), this does not start a watch for new records. */
-int64_t part_far_end(const struct be_partition *p);
+int64_t part_remote_end(const struct be_partition *p);
 /* The remote versions of the calls in part.h. */
-MUST_CHECK int part_far_open(struct read_ctx *rc, struct be_partition *p, struct be_why *why);
-bool part_far_has_ends(const struct be_partition *p);
-const struct part_view *part_far_view(struct be_partition *p);
-void part_far_size(const struct be_partition *p, struct part_size *ret);
-const char *part_far_fault(const struct be_partition *p);
-uint64_t part_far_work(const struct be_partition *p);
-MUST_CHECK int part_far_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
-			      size_t max_len, struct part_bytes *ret, uint64_t *ret_next);
-MUST_CHECK int part_far_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
-			      const struct batch **ret);
-MUST_CHECK int part_far_epochs(struct read_ctx *rc, struct be_partition *p, int64_t off,
-			       struct batch_epochs *ret);
+MUST_CHECK int part_remote_open(struct read_ctx *rc, struct be_partition *p, struct be_why *why);
+bool part_remote_has_ends(const struct be_partition *p);
+const struct part_view *part_remote_view(struct be_partition *p);
+void part_remote_size(const struct be_partition *p, struct part_size *ret);
+const char *part_remote_fault(const struct be_partition *p);
+uint64_t part_remote_work(const struct be_partition *p);
+MUST_CHECK int part_remote_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos,
+				 size_t max_len, struct part_bytes *ret, uint64_t *ret_next);
+MUST_CHECK int part_remote_batch(struct read_ctx *rc, struct be_partition *p, int64_t off,
+				 const struct batch **ret);
+MUST_CHECK int part_remote_epochs(struct read_ctx *rc, struct be_partition *p, int64_t off,
+				  struct batch_epochs *ret);
 /* The remaining calls, which return only numbers. */
-MUST_CHECK int part_far_look(struct read_ctx *rc, struct be_partition *p, enum look_what what,
-			     const int64_t v[5], int64_t ret[3]);
+MUST_CHECK int part_remote_query(struct read_ctx *rc, struct be_partition *p, enum query_kind what,
+				 const int64_t v[5], int64_t ret[3]);
 
 /* Tells the replica the offsets of its log. */
 void part_report_log(struct part_replica *pr);

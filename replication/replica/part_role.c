@@ -47,7 +47,7 @@ bool part_is_led(const struct be_partition *p)
 	const struct part_replica *pr = p->replica;
 
 	/* Compare with the view, which follows the high watermark after a moment. */
-	return pr && p->log && replica_leads(&pr->r) && pr->seen >= pr->r.elected_end;
+	return pr && p->log && replica_leads(&pr->r) && pr->visible >= pr->r.elected_end;
 }
 
 int64_t part_written(const struct be_partition *p)
@@ -64,7 +64,7 @@ bool part_is_current(const struct be_partition *p)
 {
 	const struct part_replica *pr = p->replica;
 
-	if (!pr || p->far)
+	if (!pr || p->remote)
 		return true;
 	return replica_leads(&pr->r) ? part_is_led(p) : pr->is_current;
 }

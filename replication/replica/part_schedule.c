@@ -24,8 +24,8 @@
 static bool has_requests(const struct part_replica *pr)
 {
 	return !list_is_empty(&pr->sendings) || !list_is_empty(&pr->answers_due) ||
-	       !list_is_empty(&pr->lookings) || !list_is_empty(&pr->askings) ||
-	       !list_is_empty(&pr->unsure) || part_far_is_active(pr->part);
+	       !list_is_empty(&pr->queries) || !list_is_empty(&pr->askings) ||
+	       !list_is_empty(&pr->unsure) || part_remote_is_active(pr->part);
 }
 
 static bool is_idle(const struct part_replica *pr)
@@ -37,7 +37,7 @@ static bool is_idle(const struct part_replica *pr)
 	if (!p->log)
 		return true;
 	if (p->topic->all->is_rejoining || pr->r.is_full || replica_wants_sync(&pr->r) ||
-	    pr->seen < pr->r.watermark || pr->was_settled != part_end_is(p, END_SETTLED))
+	    pr->visible < pr->r.watermark || pr->was_settled != part_end_is(p, END_SETTLED))
 		return false;
 	return replica_leads(&pr->r) ? part_feed_is_idle(pr) : part_follow_is_idle(pr);
 }
@@ -112,7 +112,7 @@ static void tend(struct parts *all)
 
 void parts_give_up(struct parts *all)
 {
-	part_far_give_up(all);
+	part_remote_give_up(all);
 	if (all->cache)
 		tier_cache_give_up(all->cache);
 }
@@ -145,6 +145,6 @@ void parts_replica_step(struct parts *all, int64_t mono_us)
 	/* The updates then share the packets of the records. */
 	if (all->copies.out_bytes != out_bytes || all->mono_ms >= parts_update_deadline(all))
 		parts_send_updates(all);
-	part_far_step(all, paused_ms);
+	part_remote_step(all, paused_ms);
 	parts_confirm_step(all);
 }

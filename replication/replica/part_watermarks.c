@@ -85,13 +85,14 @@ static void encode(struct parts *all, struct buf *b)
 	LIST_FOREACH(pos, &all->hosted) {
 		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, hosted);
 		/* A log that is still being recovered keeps the watermark that it had. */
-		int64_t seen = pr->part->opening ? MAX(part_kept_find(pr->part), 0) : pr->seen;
+		int64_t visible =
+			pr->part->opening ? MAX(part_kept_find(pr->part), 0) : pr->visible;
 
 		all->saved_cnt++;
-		if (!seen && !pr->is_blank)
+		if (!visible && !pr->is_blank)
 			continue;
 		put_entry(b, pr->part->topic->id, pr->part->number,
-			  (uint64_t)(pr->is_blank ? KEPT_BLANK : seen));
+			  (uint64_t)(pr->is_blank ? KEPT_BLANK : visible));
 		cnt++;
 	}
 	if (all->metadata_index) {

@@ -80,7 +80,7 @@ void part_tier_erase(struct be_partition *p)
 	part_tier_free(p);
 }
 
-int part_on_remote(struct be_partition *p, const struct tier_extent *extent)
+int part_on_uploaded(struct be_partition *p, const struct tier_extent *extent)
 {
 	int r = extent && !p->tier ? tier_new(p) : 0;
 
@@ -93,14 +93,14 @@ int part_on_remote(struct be_partition *p, const struct tier_extent *extent)
 	return r;
 }
 
-const struct tier_extent *part_remote(const struct be_partition *p)
+const struct tier_extent *part_uploaded(const struct be_partition *p)
 {
 	return p->tier ? &p->tier->reader.extent : NULL;
 }
 
 void part_tier_view(const struct be_partition *p, struct part_view *v)
 {
-	const struct tier_extent *e = part_remote(p);
+	const struct tier_extent *e = part_uploaded(p);
 
 	/* If the local log starts after the uploaded end, its start was raised past those records.
 	 */

@@ -26,7 +26,7 @@ static void follow_extent(struct be_partition *p, const struct tier_extent *e)
 
 void part_tier_refresh(struct be_partition *p)
 {
-	const struct tier_extent *e = p->log ? part_remote(p) : NULL;
+	const struct tier_extent *e = p->log ? part_uploaded(p) : NULL;
 
 	if (!e)
 		return;
@@ -66,7 +66,7 @@ static bool has_diverged(struct be_partition *p, const struct tier_extent *e)
 
 int part_tier_check_follower(struct be_partition *p, int64_t leader_start)
 {
-	const struct tier_extent *e = part_remote(p);
+	const struct tier_extent *e = part_uploaded(p);
 	const struct plog *log = p->log;
 
 	if (!e || leader_start <= log->start_offset || leader_start < log->next_offset)
@@ -140,7 +140,7 @@ bool part_tier_may_upload(struct be_partition *p, int64_t end)
 
 bool part_must_download(const struct be_partition *p)
 {
-	const struct tier_extent *e = p->must_resume ? part_remote(p) : NULL;
+	const struct tier_extent *e = p->must_resume ? part_uploaded(p) : NULL;
 
 	return e && (p->topic->wants_keys || p->topic->has_key_index) && e->start < e->end;
 }
@@ -149,7 +149,7 @@ bool part_must_download(const struct be_partition *p)
 static int restart(struct be_partition *p, int64_t offset, uint64_t pos)
 {
 	struct parts *all = p->topic->all;
-	const struct tier_extent *e = part_remote(p);
+	const struct tier_extent *e = part_uploaded(p);
 	struct part_replica *pr = p->replica;
 	struct plog *log = p->log;
 	int r = 0;
@@ -167,8 +167,8 @@ static int restart(struct be_partition *p, int64_t offset, uint64_t pos)
 	if (pr) {
 		pr->end_cnt = 0;
 		pr->r.elected_end = e->end;
-		pr->seen = offset;
-		pr->seen_pos = pos;
+		pr->visible = offset;
+		pr->visible_pos = pos;
 		pr->was_settled = false;
 		all->has_unsaved = p->may_have_lost = true;
 		part_report_log(p->replica);
@@ -179,7 +179,7 @@ static int restart(struct be_partition *p, int64_t offset, uint64_t pos)
 /* The table is written first. After a crash in between, the log still ends below the extent. */
 static int restart_at_end(struct be_partition *p, const void *senders, size_t len)
 {
-	const struct tier_extent *e = part_remote(p);
+	const struct tier_extent *e = part_uploaded(p);
 	int r = store_restart_sequences(p->topic->all->store, p->log, e->end, senders, len);
 
 	return r ? r : restart(p, e->end, e->end_pos);
@@ -202,7 +202,7 @@ int part_download(struct be_partition *p, bool is_first, const struct tier_span 
 
 void part_tier_take_over(struct be_partition *p)
 {
-	const struct tier_extent *e = part_remote(p);
+	const struct tier_extent *e = part_uploaded(p);
 	struct plog *log = p->log;
 	bool is_wrong = e && (log->next_offset < e->end || has_diverged(p, e));
 	int r;
@@ -239,7 +239,7 @@ void part_resume_failed(struct be_partition *p)
 int part_resume(struct be_partition *p, const void *senders, size_t len)
 {
 	struct parts *all = p->topic->all;
-	const struct tier_extent *e = part_remote(p);
+	const struct tier_extent *e = part_uploaded(p);
 	int r = part_must_download(p)
 			? store_restart_sequences(all->store, p->log, e->end, senders, len)
 			: restart_at_end(p, senders, len);
@@ -332,7 +332,7 @@ void part_evict_early(struct be_partition *p, int64_t now_ms, struct part_excess
 
 int64_t part_evictable_end(struct be_partition *p, int64_t offset)
 {
-	const struct tier_extent *e = part_remote(p);
+	const struct tier_extent *e = part_uploaded(p);
 
 	/* A segment that is uploaded only in part could not be deleted. */
 	if (offset > e->end) {
@@ -370,7 +370,7 @@ uint64_t part_committed_pos(const struct be_partition *p)
 {
 	if (p->is_hidden || p->shows_synced)
 		return p->view.end_pos;
-	return p->replica ? MAX(p->replica->seen_pos, p->log->start_pos) : p->log->end_pos;
+	return p->replica ? MAX(p->replica->visible_pos, p->log->start_pos) : p->log->end_pos;
 }
 
 bool part_is_below_min_insync(const struct be_partition *p)

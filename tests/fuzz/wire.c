@@ -32,17 +32,17 @@ static void put_partition(const struct wire_message *m, struct buf *b)
 	case WIRE_TRIMMED:
 		wire_put_offset(b, m->kind, &m->part, m->trim);
 		break;
-	case WIRE_LOOK:
-		wire_put_look(b, &m->part, &m->look);
+	case WIRE_QUERY:
+		wire_put_query(b, &m->part, &m->query);
 		break;
-	case WIRE_SEEN:
-		wire_put_seen(b, &m->part, &m->seen);
+	case WIRE_RESULT:
+		wire_put_result(b, &m->part, &m->result);
 		break;
-	case WIRE_LACK:
-		wire_put_lack(b, &m->part, m->lack, m->purged_end);
+	case WIRE_DAMAGE:
+		wire_put_damage(b, &m->part, m->damaged_off, m->purged_end);
 		break;
-	case WIRE_MEND:
-		wire_put_mend(b, &m->part, m->stamp);
+	case WIRE_REPAIR:
+		wire_put_repair(b, &m->part, m->stamp);
 		break;
 	default:
 		CHECK(m->kind == WIRE_REMOTE);
@@ -122,7 +122,7 @@ static size_t required_len(const struct wire_message *m)
 	bare = *m;
 	if (m->kind == WIRE_FETCH)
 		bare.fetch.is_unread = false;
-	if (m->kind == WIRE_LACK)
+	if (m->kind == WIRE_DAMAGE)
 		bare.purged_end = 0;
 	put(&bare, &b);
 	len = b.len;
@@ -166,7 +166,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	buf_init(&a);
 	buf_init(&b);
 	if (!r) {
-		if (m.kind == WIRE_SEEN)
+		if (m.kind == WIRE_RESULT)
 			check_key_records(&m);
 		put(&m, &a);
 		CHECK(!buf_err(&a) && a.len + m.len <= len);

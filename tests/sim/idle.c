@@ -154,7 +154,7 @@ static void an_unused_partition_becomes_dormant(struct program *p)
 	MUST(p, !program_open(p, &c->fleet.v[outsider], "few", "0", O_RDONLY));
 	MUST(p, program_read(p, 0) == 4 && !part->is_dormant);
 	wait_dormant(p, outsider);
-	MUST(p, part_end_is(part, END_KNOWN) && part_far_epoch(part) == part_leader_epoch(part));
+	MUST(p, part_end_is(part, END_KNOWN) && part_remote_epoch(part) == part_leader_epoch(part));
 
 	simcluster_kill(c, leader, false);
 	UNTIL(p, part_leader(part) && part_leader(part) != leader + 1);
@@ -211,10 +211,10 @@ static void a_timeout_is_not_cached(struct program *p)
 
 static struct part_events real_events;
 
-static void lose_watches(void *ctx, struct be_partition *part, uint32_t node, const struct look *l)
+static void lose_watches(void *ctx, struct be_partition *part, uint32_t node, const struct query *l)
 {
-	if (l->what != LOOK_VIEW || l->v[0] < 0)
-		real_events.look(ctx, part, node, l);
+	if (l->what != QUERY_VIEW || l->v[0] < 0)
+		real_events.query(ctx, part, node, l);
 }
 
 static void ignore_wake(struct part_cursor *cursor)
@@ -233,7 +233,7 @@ static void a_waiting_cursor_renews_its_view(struct program *p)
 
 	MUST(p, !program_config(p, &c->fleet.v[leader], "few", "min.insync.replicas=3\n"));
 	real_events = part->topic->all->events;
-	part->topic->all->events.look = lose_watches;
+	part->topic->all->events.query = lose_watches;
 	simcluster_kill(c, follower, false);
 	UNTIL(p, !part_end_is(part, END_COMPLETE));
 	part_cursor_init(&cursor, CURSOR_TO_COMMITTED, ignore_wake);
@@ -250,9 +250,9 @@ static void a_waiting_cursor_renews_its_view(struct program *p)
 
 static uint32_t asked_node;
 
-static void ask_one_node(void *ctx, struct be_partition *part, uint32_t node, const struct look *l)
+static void ask_one_node(void *ctx, struct be_partition *part, uint32_t node, const struct query *l)
 {
-	real_events.look(ctx, part, asked_node, l);
+	real_events.query(ctx, part, asked_node, l);
 }
 
 /* The requester's metadata may be older or newer than the view, so the follower must decide. */
@@ -269,7 +269,7 @@ static void a_wiped_follower_serves_no_view(struct program *p)
 		follower = (follower + 1) % c->cnt;
 	MUST(p, !program_config(p, &c->fleet.v[leader], "few", "min.insync.replicas=3\n"));
 	real_events = part->topic->all->events;
-	part->topic->all->events.look = ask_one_node;
+	part->topic->all->events.query = ask_one_node;
 	asked_node = follower + 1;
 	simcluster_kill(c, follower, false);
 	simcluster_wipe(c, follower);

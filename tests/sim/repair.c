@@ -205,7 +205,7 @@ static bool is_repaired(struct program *p, unsigned i)
 {
 	const struct be_partition *part = part_of(p->c, i, "t", 0);
 
-	return part && reads_all(p, i) && !part->far && !part_unfit(part) &&
+	return part && reads_all(p, i) && !part->remote && !part_unfit(part) &&
 	       script_copy(p->c, "t", 0, i) == IN_SYNC;
 }
 
@@ -316,7 +316,7 @@ static void an_unrepaired_replica_does_not_lead(struct program *p)
 	EVENTUALLY(p, leader(c) == a);
 	events = &part_of(c, a, "t", 0)->topic->all->events;
 	saved = *events;
-	events->lack = lose_request;
+	events->ask_repair = lose_request;
 	MUST(p, !reads_all(p, a));
 	EVENTUALLY(p, leader(c) != a);
 	EVENTUALLY(p, is_unfit(p, b, a, "damaged") && is_unfit(p, a, a, "damaged"));
@@ -340,7 +340,7 @@ static void a_scrub_finds_damage_during_a_rewrite(struct program *p)
 	f = simdamage_files(log_of(p->c, b));
 	events = &part_of(p->c, b, "t", 0)->topic->all->events;
 	saved = *events;
-	events->lack = lose_request;
+	events->ask_repair = lose_request;
 	simdamage_apply(p->c, b, &f, 0, simdamage_kind("first_metadata"));
 	EVENTUALLY(p, part_of(p->c, b, "t", 0)->replica->repair.tries);
 	simdamage_apply(p->c, b, &f, 2, simdamage_kind("value"));

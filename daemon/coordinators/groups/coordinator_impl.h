@@ -108,7 +108,7 @@ struct be_member {
 	struct join_request first, request;
 	char client_id[17];
 	int32_t opened_tgid, last_tgid;
-	uint64_t far_leaders;	 /* parts_far_leaders(), when its shares were looked at */
+	uint64_t source_changes; /* parts_source_changes(), when its shares were looked at */
 	struct be_share *shares; /* as told last; owned */
 	unsigned share_cnt, share_cap;
 	/* What was written for its read, which waits until others have it (coord_keep_read()), and
@@ -416,7 +416,8 @@ const uint8_t *coord_decode_offset(struct cursor *entries, uint32_t *ret_partiti
 void coord_put_pending(struct coordinator *c, const struct coord_group *g,
 		       const struct identity *login, struct buf *out);
 /* Lowers the committed offset if the log's leader epochs show that it has lost those records. A
- * busy replica may never be settled, so this does not wait for that. Fails like part_far_kept(). */
+ * busy replica may never be settled, so this does not wait for that. Fails like part_remote_kept().
+ */
 MUST_CHECK int coord_check_commit(struct read_ctx *rc, struct coordinator *c, struct coord_group *g,
 				  struct be_partition *p);
 /* A commit of offset, without metadata. What was counted of deliveries behind it stays. */

@@ -386,8 +386,8 @@ int32_t be_epoch_before(struct read_ctx *rc, struct be_partition *p, int64_t off
 
 	int32_t epoch;
 
-	if (p->far)
-		return part_far_epoch(p);
+	if (part_is_remote(p))
+		return part_remote_epoch(p);
 	if (!p->is_open)
 		return -1;
 	if (!part_epoch_before(rc, p, offset, &epoch))

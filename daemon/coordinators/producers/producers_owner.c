@@ -181,7 +181,7 @@ static int try_scan(struct producer_step *s)
 	if (s->epoch != part_leader_epoch(s->part))
 		return 0;
 	if (part_view(s->part)->end >= s->end &&
-	    (s->part->far || part_end_is(s->part, END_SETTLED)))
+	    (part_is_remote(s->part) || part_end_is(s->part, END_SETTLED)))
 		return producers_scan(s->all, s->part, &s->cursor);
 	part_cursor_seek(&s->cursor, s->part, part_view(s->part)->end, s->end);
 	part_cursor_fail(&s->cursor, PART_AT_END, &got);

@@ -172,7 +172,7 @@ static int load(struct coordinator *c, struct coord_group *g, struct be_partitio
 /* Lost records must be forgotten before new ones get their offsets. */
 static void check_end_now(struct coord_part *part)
 {
-	if (!part->p->far && part_end_is(part->p, END_KNOWN))
+	if (!part_is_remote(part->p) && part_end_is(part->p, END_KNOWN))
 		qpart_check_end(READ_NOW, part);
 }
 

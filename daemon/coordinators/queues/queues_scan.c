@@ -123,7 +123,7 @@ static int check_unsettled(struct read_ctx *rc, struct coord_part *part)
 	int32_t epoch = -1;
 	int r;
 
-	if (part->p->far || !part->p->is_open || q->top > part_view(part->p)->end)
+	if (part_is_remote(part->p) || !part->p->is_open || q->top > part_view(part->p)->end)
 		return PART_AT_END;
 	r = q->epoch < 0 ? 0 : part_epoch_before(rc, part->p, q->top, &epoch);
 	return r || epoch == q->epoch ? r : PART_AT_END;
@@ -134,7 +134,7 @@ static int find_loss(struct read_ctx *rc, struct coord_part *part, int64_t *ret)
 {
 	const struct queue *q = &part->q;
 	struct be_partition *p = part->p;
-	const struct tier_extent *uploaded = part_remote(p);
+	const struct tier_extent *uploaded = part_uploaded(p);
 	int64_t end = part_view(p)->end, replaced = INT64_MAX;
 	int r = 0;
 
@@ -145,13 +145,13 @@ static int find_loss(struct read_ctx *rc, struct coord_part *part, int64_t *ret)
 		*ret = INT64_MAX;
 		return 0;
 	}
-	if (p->far && q->epoch >= 0)
-		return part_far_kept(rc, p, q->top, q->epoch, ret);
+	if (part_is_remote(p) && q->epoch >= 0)
+		return part_remote_kept(rc, p, q->top, q->epoch, ret);
 	/* As for committed offsets, an end that can still rise proves no loss. */
-	if (q->top > end &&
-	    (p->far || (p->replica && (q->top <= part_written(p) || q->epoch >= part_epoch(p)))))
+	if (q->top > end && (part_is_remote(p) || (p->replica && (q->top <= part_written(p) ||
+								  q->epoch >= part_epoch(p)))))
 		return PART_AT_END;
-	if (p->is_open && !p->far && q->epoch >= 0)
+	if (p->is_open && !part_is_remote(p) && q->epoch >= 0)
 		r = part_find_lost(rc, p, q->top, q->epoch, &replaced);
 	*ret = MIN(end, replaced);
 	return r == PART_AT_END ? 0 : r;
@@ -326,7 +326,7 @@ static bool must_open(struct coord_part *part)
 {
 	struct be_partition *p = part->p;
 
-	return p->far || !part_end_is(p, END_KNOWN) ||
+	return part_is_remote(p) || !part_end_is(p, END_KNOWN) ||
 	       (part->has_start && queue_scan_next(&part->q) < part_view(p)->end);
 }
 

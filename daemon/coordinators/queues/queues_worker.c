@@ -207,7 +207,7 @@ static int refresh_ends(struct read_ctx *rc, const struct receive_request *req, 
 	int r = 0;
 
 	for (uint32_t i = 0; i < t->part_cnt; i++)
-		if (t->parts[i]->far && receive_request_wants(req, i) &&
+		if (part_is_remote(t->parts[i]) && receive_request_wants(req, i) &&
 		    part_end_is(t->parts[i], END_FRESH) &&
 		    part_open(rc, t->parts[i], &why) == -EAGAIN)
 			r = -EAGAIN;

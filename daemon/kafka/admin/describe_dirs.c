@@ -45,7 +45,7 @@ static bool find_remote_usage(struct listing *l, struct be_partition *p, struct 
 {
 	struct part_size size;
 
-	if (!l->is_alone || !p->far)
+	if (!l->is_alone || !part_is_remote(p))
 		return false;
 	if (part_refresh(&l->request->read, p)) {
 		l->is_again = true;

@@ -261,7 +261,7 @@ void simcluster_describe(struct simcluster *c)
 			if (pr)
 				printf("; end %lld, stable %lld, watermark %lld, seen %lld",
 				       (long long)pr->r.end, (long long)pr->r.stable,
-				       (long long)pr->r.watermark, (long long)pr->seen);
+				       (long long)pr->r.watermark, (long long)pr->visible);
 			printf("%s\n", topic && !topic->parts[0]->is_open ? "; not open" : "");
 		}
 	}

@@ -296,9 +296,9 @@ static void hidden_records_are_not_uploaded(struct program *p)
 	script_put(p, "first/0", "old\n");
 	run_until(p, COMMIT_APPENDING);
 	pause_slices();
-	UNTIL(p, part_remote(part_of("first")) && part_remote(part_of("first"))->end);
-	WHILE_MS(p, 500, part_remote(part_of("first"))->end == 1);
-	UNTIL(p, part_remote(part_of("first"))->end == 2);
+	UNTIL(p, part_uploaded(part_of("first")) && part_uploaded(part_of("first"))->end);
+	WHILE_MS(p, 500, part_uploaded(part_of("first"))->end == 1);
+	UNTIL(p, part_uploaded(part_of("first"))->end == 2);
 }
 
 static void a_full_disk_leaves_it_open(struct program *p)

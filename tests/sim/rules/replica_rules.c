@@ -159,7 +159,7 @@ static void a_diverged_replica_does_not_mix_both_logs(struct program *p)
 	append(p, 2, "0", "x\ny\nz\n");
 	simnet_set_links(c->fleet.net, DELAY_US, 0);
 	script_isolate(c, 1, false);
-	UNTIL(p, part_far_epoch(partition_on(p, 1)) >= 0);
+	UNTIL(p, part_remote_epoch(partition_on(p, 1)) >= 0);
 	simdisk_hang(c->fleet.v[1].sim);
 	MUST(p, shows(p, 1, NODE_TOPICS, "t/0", "a\nx\ny\nz\n"));
 	MUST(p, script_end_of(c, "t", 0, 1) == 3);
@@ -183,7 +183,7 @@ static void a_follower_serves_reads_without_its_new_leader(struct program *p)
 	simcluster_kill(c, 0, false);
 	MUST(p, shows(p, 4, NODE_TOPICS, "t/0@0..1", "a\n"));
 	/* The new leader could have dropped that record, so the end belongs to the old epoch. */
-	MUST(p, part_far_epoch(partition_on(p, 4)) < part_leader_epoch(partition_on(p, 3)));
+	MUST(p, part_remote_epoch(partition_on(p, 4)) < part_leader_epoch(partition_on(p, 3)));
 }
 
 static void dropped_records_stay_until_the_purge(struct program *p)

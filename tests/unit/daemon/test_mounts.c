@@ -21,7 +21,7 @@ static bool may_say(enum wire_kind kind)
 static void test_it_uses_partitions(void **state)
 {
 	assert_true(may_say(WIRE_APPEND));
-	assert_true(may_say(WIRE_LOOK));
+	assert_true(may_say(WIRE_QUERY));
 	assert_true(may_say(WIRE_TRIM));
 }
 
@@ -30,7 +30,7 @@ static void test_it_keeps_none_and_is_no_broker(void **state)
 	assert_false(may_say(WIRE_FETCH));
 	assert_false(may_say(WIRE_RECORDS));
 	assert_false(may_say(WIRE_APPENDED));
-	assert_false(may_say(WIRE_SEEN));
+	assert_false(may_say(WIRE_RESULT));
 	assert_false(may_say(WIRE_CLAIM));
 	assert_false(may_say(WIRE_SESSION));
 	assert_false(may_say(WIRE_EVERYWHERE));

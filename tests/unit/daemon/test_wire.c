@@ -434,7 +434,7 @@ static void test_copies_with_a_metadata_index(void **state)
 	for (unsigned is_repair = 0; is_repair < 2; is_repair++) {
 		buf_reset(&b);
 		if (is_repair)
-			wire_put_mend(&b, &part, 77);
+			wire_put_repair(&b, &part, 77);
 		else
 			wire_put_records(&b, &part, 77, &(struct replica_answer){});
 		buf_put_str(&b, "batches");
@@ -525,19 +525,19 @@ static void test_what_came_of_it(void **state)
 
 static void test_a_question_about_a_partition(void **state)
 {
-	struct look l = {
-		.id = 1, .end = 2, .what = LOOK_BATCHES, .v = { 3, -4, 5, INT64_MIN, INT64_MAX }
+	struct query l = {
+		.id = 1, .end = 2, .what = QUERY_BATCHES, .v = { 3, -4, 5, INT64_MIN, INT64_MAX }
 	};
 
-	wire_put_look(&b, &part, &l);
+	wire_put_query(&b, &part, &l);
 	get_whole();
-	assert_int_equal(got.kind, WIRE_LOOK);
+	assert_int_equal(got.kind, WIRE_QUERY);
 	assert_part();
-	assert_int_equal(got.look.id, 1);
-	assert_int_equal(got.look.end, 2);
-	assert_int_equal(got.look.what, LOOK_BATCHES);
-	assert_memory_equal(got.look.v, l.v, sizeof(l.v));
-	assert_refuses_u8(FIELDS_AT, LOOK_WHAT_CNT);
+	assert_int_equal(got.query.id, 1);
+	assert_int_equal(got.query.end, 2);
+	assert_int_equal(got.query.what, QUERY_BATCHES);
+	assert_memory_equal(got.query.v, l.v, sizeof(l.v));
+	assert_refuses_u8(FIELDS_AT, QUERY_KIND_CNT);
 }
 
 static void test_requests_by_key(void **state)
@@ -549,15 +549,15 @@ static void test_requests_by_key(void **state)
 				 .expected_off = 7,
 				 .is_by_key = true,
 				 .retry_off = 9 };
-	struct look l = { .what = LOOK_KEY_RECORDS, .key = { key, PART_KEY_LEN_MAX } };
+	struct query l = { .what = QUERY_KEY_RECORDS, .key = { key, PART_KEY_LEN_MAX } };
 
-	wire_put_look(&b, &part, &l);
+	wire_put_query(&b, &part, &l);
 	get_whole();
-	assert_int_equal(got.look.key.len, PART_KEY_LEN_MAX);
-	assert_memory_equal(got.look.key.data, key, PART_KEY_LEN_MAX);
+	assert_int_equal(got.query.key.len, PART_KEY_LEN_MAX);
+	assert_memory_equal(got.query.key.data, key, PART_KEY_LEN_MAX);
 	buf_reset(&b);
 	l.key.len++;
-	wire_put_look(&b, &part, &l);
+	wire_put_query(&b, &part, &l);
 	assert_int_equal(wire_get(b.data, b.len, &got), -EBADMSG);
 	buf_reset(&b);
 	wire_put_append(&b, &part, &h);
@@ -574,7 +574,7 @@ static void test_requests_by_key(void **state)
 
 static void test_what_was_seen_there(void **state)
 {
-	struct look_answer a = {
+	struct query_answer a = {
 		.id = 1,
 		.err = -EIO,
 		.v = { 2, -3, 4 },
@@ -588,27 +588,27 @@ static void test_what_was_seen_there(void **state)
 	size_t err_at = FIELDS_AT + 8, view_at = err_at + 4 + 3 * 8;
 
 	memset(a.sentence, 's', sizeof(a.sentence) - 1);
-	wire_put_seen(&b, &part, &a);
+	wire_put_result(&b, &part, &a);
 	get(b.len);
 	buf_put_str(&b, "bytes");
 	assert_int_equal(wire_get(b.data, b.len, &got), 0);
-	assert_int_equal(got.kind, WIRE_SEEN);
+	assert_int_equal(got.kind, WIRE_RESULT);
 	assert_part();
 	assert_data("bytes");
-	assert_int_equal(got.seen.id, 1);
-	assert_int_equal(got.seen.err, -EIO);
-	assert_memory_equal(got.seen.v, a.v, sizeof(a.v));
-	assert_int_equal(got.seen.view.start, 5);
-	assert_int_equal(got.seen.view.end, 6);
-	assert_int_equal(got.seen.view.start_pos, 7);
-	assert_int_equal(got.seen.view.end_pos, 8);
-	assert_int_equal(got.seen.view.max_ts_ms, -1);
-	assert_int_equal(got.seen.size.data_bytes, 9);
-	assert_int_equal(got.seen.size.bytes, 10);
-	assert_int_equal(got.seen.size.segments, 11);
-	assert_int_equal(got.seen.size.mtime_ms, 12);
-	assert_int_equal(got.seen.size.leader_epoch, 13);
-	assert_string_equal(got.seen.sentence, a.sentence);
+	assert_int_equal(got.result.id, 1);
+	assert_int_equal(got.result.err, -EIO);
+	assert_memory_equal(got.result.v, a.v, sizeof(a.v));
+	assert_int_equal(got.result.view.start, 5);
+	assert_int_equal(got.result.view.end, 6);
+	assert_int_equal(got.result.view.start_pos, 7);
+	assert_int_equal(got.result.view.end_pos, 8);
+	assert_int_equal(got.result.view.max_ts_ms, -1);
+	assert_int_equal(got.result.size.data_bytes, 9);
+	assert_int_equal(got.result.size.bytes, 10);
+	assert_int_equal(got.result.size.segments, 11);
+	assert_int_equal(got.result.size.mtime_ms, 12);
+	assert_int_equal(got.result.size.leader_epoch, 13);
+	assert_string_equal(got.result.sentence, a.sentence);
 	assert_refuses_le32(err_at, 1);
 	assert_refuses_le64(view_at, -1);
 	assert_refuses_le64(view_at, 7); /* past its end */

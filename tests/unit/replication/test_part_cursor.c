@@ -16,8 +16,8 @@ struct world {
 	struct part_cursor cursor;
 	struct part_reading got;
 	int64_t mono_ms;
-	int32_t epoch;	  /* of the responses */
-	struct look last; /* the last request that is not a watch */
+	int32_t epoch;	   /* of the responses */
+	struct query last; /* the last request that is not a watch */
 	unsigned look_cnt, wake_cnt;
 	struct timers timers;
 };
@@ -36,11 +36,11 @@ static bool is_reachable(void *ctx, uint32_t node)
 	return true;
 }
 
-static void on_look(void *ctx, struct be_partition *p, uint32_t node, const struct look *l)
+static void on_look(void *ctx, struct be_partition *p, uint32_t node, const struct query *l)
 {
 	struct world *w = ctx;
 
-	if (l->what == LOOK_VIEW && l->v[0] >= 0)
+	if (l->what == QUERY_VIEW && l->v[0] >= 0)
 		return;
 	w->last = *l;
 	w->look_cnt++;
@@ -58,20 +58,20 @@ static void run_round(struct world *w, int64_t after_ms)
 	w->timers.now_ms = w->mono_ms;
 	parts_step(w->all);
 	timers_run(&w->timers);
-	part_far_step(w->all, 0);
+	part_remote_step(w->all, 0);
 }
 
 /* Responds to the last request, with a view from offset 0 to `end`. */
 static void respond(struct world *w, int err, int64_t end, int64_t next)
 {
-	struct look_answer a = { .id = w->last.id,
-				 .err = err,
-				 .v = { w->last.v[0], next },
-				 .view.end = end,
-				 .size.leader_epoch = w->epoch,
-				 .sentence = "bad values" };
+	struct query_answer a = { .id = w->last.id,
+				  .err = err,
+				  .v = { w->last.v[0], next },
+				  .view.end = end,
+				  .size.leader_epoch = w->epoch,
+				  .sentence = "bad values" };
 
-	part_on_seen(&w->part, &a, NULL, 0);
+	part_on_response(&w->part, &a, NULL, 0);
 	run_round(w, 0);
 }
 
@@ -87,7 +87,7 @@ static void begin(struct world *w, struct fixture *f, unsigned flags, unsigned r
 	struct part_events events = { .ctx = w,
 				      .on_open = on_open,
 				      .on_risen = on_risen,
-				      .look = on_look,
+				      .query = on_look,
 				      .is_reachable = is_reachable };
 	struct replica_set set = { .leader = OTHER, .epoch = 1, .version = 1, .min_insync = 1 };
 
@@ -118,7 +118,7 @@ static void begin(struct world *w, struct fixture *f, unsigned flags, unsigned r
 	respond(w, 0, 10, 0);
 	assert_int_equal(w->wake_cnt, 1);
 	expect(w, READ_NOT_YET);
-	assert_int_equal(w->last.what, LOOK_BATCHES);
+	assert_int_equal(w->last.what, QUERY_BATCHES);
 	w->look_cnt = w->wake_cnt = 0;
 }
 
@@ -160,7 +160,7 @@ static void test_damage_of_the_only_replica_can_be_passed(void **state)
 	begin(&w, *state, CURSOR_PASSES_DAMAGE, 1);
 	respond(&w, -EIO, 10, 0);
 	expect(&w, READ_NOT_YET);
-	assert_int_equal(w.last.what, LOOK_PASS_DAMAGE);
+	assert_int_equal(w.last.what, QUERY_PASS_DAMAGE);
 	respond(&w, 0, 10, 4);
 	expect(&w, READ_DAMAGED);
 	assert_true(!w.got.err && !w.got.from && w.got.to == 4 && w.cursor.offset == 4);
@@ -212,7 +212,7 @@ static void test_a_truncation_drops_the_cache(void **state)
 	begin(&w, *state, 0, 2);
 	truncate_remotely(&w);
 	expect(&w, READ_NOT_YET);
-	assert_true(w.last.what == LOOK_BATCHES && !w.last.v[0]);
+	assert_true(w.last.what == QUERY_BATCHES && !w.last.v[0]);
 	end(&w);
 }
 
@@ -224,14 +224,14 @@ static void test_an_earlier_epoch_does_not_undo_a_truncation(void **state)
 
 	begin(&w, *state, 0, 2);
 	truncate_remotely(&w);
-	assert_int_equal(part_far_look(READ_NOW, &w.part, LOOK_POS_OF, args, result), -EAGAIN);
+	assert_int_equal(part_remote_query(READ_NOW, &w.part, QUERY_POS_OF, args, result), -EAGAIN);
 	run_round(&w, 0);
 	w.epoch = 1;
 	w.look_cnt = 0;
 	respond(&w, 0, 10, 0);
 	assert_int_equal(part_view(&w.part)->end, 2);
 	run_round(&w, 100);
-	assert_true(w.look_cnt == 1 && w.last.what == LOOK_POS_OF);
+	assert_true(w.look_cnt == 1 && w.last.what == QUERY_POS_OF);
 	end(&w);
 }
 

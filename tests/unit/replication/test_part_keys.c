@@ -25,7 +25,7 @@ static struct world {
 	struct fixture *f;
 	struct plog_config config;
 	struct node nodes[2]; /* the leader comes first */
-	unsigned look_cnts[LOOK_WHAT_CNT];
+	unsigned query_cnts[QUERY_KIND_CNT];
 	int64_t mono_us;
 	int outcome;
 } w;
@@ -57,16 +57,16 @@ static bool confirm(void *ctx)
 	return true;
 }
 
-static void on_look(void *ctx, struct be_partition *p, uint32_t node, const struct look *l)
+static void on_look(void *ctx, struct be_partition *p, uint32_t node, const struct query *l)
 {
-	w.look_cnts[l->what]++;
-	part_on_look(local, LEADER + 1, l);
+	w.query_cnts[l->what]++;
+	part_on_query(local, LEADER + 1, l);
 }
 
-static void on_seen(void *ctx, struct be_partition *p, uint32_t node, const struct look_answer *a,
+static void on_seen(void *ctx, struct be_partition *p, uint32_t node, const struct query_answer *a,
 		    const void *data, size_t len)
 {
-	part_on_seen(remote, a, data, len);
+	part_on_response(remote, a, data, len);
 }
 
 static void run_rounds(unsigned cnt)
@@ -106,8 +106,8 @@ static void begin(struct fixture *f)
 					    .on_risen = on_risen,
 					    .is_reachable = is_reachable,
 					    .confirm = confirm,
-					    .look = on_look,
-					    .seen = on_seen };
+					    .query = on_look,
+					    .respond = on_seen };
 	const struct replica_set set = {
 		.leader = LEADER,
 		.epoch = 1,
@@ -244,7 +244,7 @@ static void test_exactly_the_written_keys_fire(void **state)
 		}
 	}
 	/* The watches share their requests. */
-	assert_in_range(w.look_cnts[LOOK_KEY_HASHES], 1, (1U << KEYS) / 5 + 1);
+	assert_in_range(w.query_cnts[QUERY_KEY_HASHES], 1, (1U << KEYS) / 5 + 1);
 	for (unsigned i = 0; i < ARRAY_CNT(watchers); i++)
 		part_key_unwatch(&watchers[i].watch);
 	end();
@@ -315,7 +315,7 @@ static void test_one_response_has_many_records(void **state)
 	run_rounds(100);
 	for (int64_t offset = 0; offset < 600; offset += 2)
 		assert_int_equal(next_of(remote, 1, offset, &clear_end), offset + 1);
-	assert_in_range(w.look_cnts[LOOK_KEY_RECORDS], 2, 10);
+	assert_in_range(w.query_cnts[QUERY_KEY_RECORDS], 2, 10);
 	/* The cached responses do not hide a newer record. */
 	put(0, "v");
 	run_rounds(8);
@@ -399,7 +399,7 @@ static void test_a_listing_continues_on_any_broker_and_in_pages(void **state)
 	for (unsigned turn = 0; turn < 4; turn++) {
 		struct key_listing l = { { "b", 1 }, .wants_records = turn % 2, .end = INT64_MAX };
 
-		w.look_cnts[LOOK_KEY_LIST] = 0;
+		w.query_cnts[QUERY_KEY_LIST] = 0;
 		for (unsigned i = 0; i < 1000; i += 2) {
 			snprintf(key, sizeof(key), "b%04u", i);
 			assert_int_equal(list_next(turn > 1 && i % 3 ? local : remote, &l, name),
@@ -407,7 +407,7 @@ static void test_a_listing_continues_on_any_broker_and_in_pages(void **state)
 			assert_string_equal(name, key);
 		}
 		assert_int_equal(list_next(remote, &l, name), -ENODATA);
-		assert_in_range(w.look_cnts[LOOK_KEY_LIST], 0, 8);
+		assert_in_range(w.query_cnts[QUERY_KEY_LIST], 0, 8);
 	}
 	end();
 }

@@ -192,7 +192,7 @@ static void play(struct fixture *f, uint64_t seed, bool is_mirror)
 		if (!draw(&w, 3)) {
 			w.extent.start += draw(&w, (w.extent.end - w.extent.start) / 2);
 			w.extent.start_pos = raise_start(w.local->log, w.extent.start);
-			assert_int_equal(part_on_remote(w.tiered, &w.extent), 0);
+			assert_int_equal(part_on_uploaded(w.tiered, &w.extent), 0);
 		}
 		/* The seal keeps a start in a trailing gap inside the extent. */
 		w.local->log->start_pos = w.extent.start_pos;
@@ -364,7 +364,7 @@ static void test_corrupt_or_missing_object_is_named(void **state)
 	assert_int_equal(part_batch(READ_NOW, w.tiered, 0, &b), -EAGAIN);
 	w.extent.start = off;
 	w.extent.start_pos = w.root.v[0].span.end_pos;
-	assert_int_equal(part_on_remote(w.tiered, &w.extent), 0);
+	assert_int_equal(part_on_uploaded(w.tiered, &w.extent), 0);
 	assert_int_equal(AWAIT(&w, part_batch(&w.read, w.tiered, 0, &b)), -ESTALE);
 	end(&w);
 }

@@ -133,10 +133,10 @@ static void coord_begin_late(struct coordinator *c, struct coord_group *g, struc
 
 int coord_check_shares(struct read_ctx *rc, struct coordinator *c, struct be_member *m)
 {
-	uint64_t now = parts_far_leaders(c->host->parts);
+	uint64_t now = parts_source_changes(c->host->parts);
 	bool is_known = true;
 
-	for (unsigned i = 0; m->far_leaders != now && i < m->share_cnt; i++) {
+	for (unsigned i = 0; m->source_changes != now && i < m->share_cnt; i++) {
 		int r = coord_check_commit(rc, c, m->g, m->shares[i].part);
 
 		if (r == -EAGAIN)
@@ -144,7 +144,7 @@ int coord_check_shares(struct read_ctx *rc, struct coordinator *c, struct be_mem
 		is_known &= !r;
 	}
 	if (is_known)
-		m->far_leaders = now;
+		m->source_changes = now;
 	for (unsigned i = 0; i < m->share_cnt; i++)
 		if (coord_check_read(rc, c, m->g, m->shares[i].part) == -EAGAIN)
 			return -EAGAIN;
@@ -310,7 +310,7 @@ int coordinator_on_opened(struct coordinator *c, struct be_partition *p)
 		if (coord_is_away(c, g))
 			continue;
 		r = coord_lower_offset(c, g, p);
-		if (!r && !p->far)
+		if (!r && !part_is_remote(p))
 			r = coord_check_read(READ_NOW, c, g, p);
 		if (r)
 			return r;

@@ -361,7 +361,7 @@ void coord_tell_shares(struct coordinator *c, struct be_member *m)
 	}
 	free(from);
 	free(m->shares);
-	m->far_leaders = 0;
+	m->source_changes = 0;
 	m->shares = to;
 	m->share_cnt = m->share_cap = n;
 }

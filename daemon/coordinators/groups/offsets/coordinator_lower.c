@@ -97,7 +97,7 @@ static int64_t surviving_end(struct coordinator *c, struct be_partition *p, int6
 	int32_t found;
 
 	PRE(offset > 0 && epoch >= 0);
-	if (p->far || !p->is_open || epoch >= MAX(part_epoch(p), part_leader_epoch(p)))
+	if (part_is_remote(p) || !p->is_open || epoch >= MAX(part_epoch(p), part_leader_epoch(p)))
 		return offset;
 	if (part_is_replicated(p) ? part_find_lost(READ_NOW, p, offset, epoch, &lost)
 				  : part_epoch_end(READ_NOW, p, epoch, &found, &lost))
@@ -117,8 +117,8 @@ int coord_check_commit(struct read_ctx *rc, struct coordinator *c, struct coord_
 	/* An unreachable partition cannot be checked. */
 	if (part_is_away(p) || !o || o->offset <= 0 || o->leader_epoch < 0)
 		return 0;
-	if (p->far)
-		r = part_far_kept(rc, p, o->offset, o->leader_epoch, &kept);
+	if (part_is_remote(p))
+		r = part_remote_kept(rc, p, o->offset, o->leader_epoch, &kept);
 	else
 		kept = surviving_end(c, p, o->offset, o->leader_epoch);
 	return r || kept >= o->offset ? r : lower_to(c, g, o, p, kept);
@@ -138,7 +138,7 @@ static int lower(struct coordinator *c, struct coord_group *g, const struct grou
 	}
 	/* A remote end can be an old high watermark, so it proves no loss. coord_check_commit()
 	 * compares leader epochs instead, and this check runs again once reads are local. */
-	if (p->far && found->offset > end) {
+	if (part_is_remote(p) && found->offset > end) {
 		c->may_be_ahead = true;
 		return 0;
 	}
@@ -158,7 +158,7 @@ static int hear_end(struct coordinator *c, const struct coord_group *g, struct b
 {
 	struct read_ctx rc = { .since = coord_shard(c, g)->since };
 	struct be_why why;
-	int r = p->far ? part_open(&rc, p, &why) : 0;
+	int r = part_is_remote(p) ? part_open(&rc, p, &why) : 0;
 
 	return r == -EAGAIN && c->host->mono_us / 1000 - c->placing_ms >= PLACING_MS ? -ETIMEDOUT
 										     : r;
@@ -268,13 +268,14 @@ int coord_check_read(struct read_ctx *rc, struct coordinator *c, struct coord_gr
 	/* Before the first read, check the commit that the previous owner has left. */
 	if (!end || read->epoch < 0)
 		r = coord_check_commit(rc, c, g, p);
-	else if (p->far)
-		r = part_far_kept(rc, p, read->end, read->epoch, &end);
+	else if (part_is_remote(p))
+		r = part_remote_kept(rc, p, read->end, read->epoch, &end);
 	else
 		end = surviving_end(c, p, read->end, read->epoch);
 	/* The records have survived into this epoch, so they need no check until the next one. */
 	if (!r && end >= read->end && part_end_is(p, END_SETTLED) && end <= part_view(p)->end)
-		read->epoch = MAX(read->epoch, p->far ? part_far_epoch(p) : part_epoch(p));
+		read->epoch =
+			MAX(read->epoch, part_is_remote(p) ? part_remote_epoch(p) : part_epoch(p));
 	if (r || end >= read->end)
 		return r == -EAGAIN ? r : 0;
 	LOG_AT(LOG_WARN, g->be.name, 0,

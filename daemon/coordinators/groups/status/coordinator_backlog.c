@@ -142,7 +142,8 @@ static double size_risk(struct be_partition *p, int64_t lag)
 
 	/* The limit of a tiered topic applies to compressed objects, whose size is not known here.
 	 */
-	if (limit < 0 || p->topic->tiering || !(p->is_open || p->far) || part_size(p, &size))
+	if (limit < 0 || p->topic->tiering || !(p->is_open || part_is_remote(p)) ||
+	    part_size(p, &size))
 		return 0;
 	return (double)size.bytes * (double)lag / (double)MAX(v->end - v->start, lag) /
 	       (double)MAX(limit, 1);

@@ -42,7 +42,7 @@ int coord_lag(struct read_ctx *rc, const struct coord_group *g, struct be_partit
 	 * log. Only the log can show whether any record is left. */
 	if (next < end && part_has_only_skips(p, next))
 		*ret = 0;
-	if (*ret <= 0 || !topic_may_have_gaps(p->topic) || p->far)
+	if (*ret <= 0 || !topic_may_have_gaps(p->topic) || part_is_remote(p))
 		return 0;
 	r = part_open(rc, p, &why);
 	if (!r && part_is_drained(p, next))

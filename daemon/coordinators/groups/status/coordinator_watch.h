@@ -153,7 +153,7 @@ static inline int64_t watch_interval_ms(const struct coord_group *g)
 /* Finding the end of a closed log needs the disk. Any append or read opens the log. */
 static inline bool watch_skips(const struct be_partition *p)
 {
-	return !p->is_open && !p->far;
+	return !p->is_open && !part_is_remote(p);
 }
 
 void coord_watch_start(struct coordinator *c);
