@@ -158,8 +158,8 @@ struct be_partition {
 	bool is_mirror : 1;	/* only part_import() may append */
 	bool shows_synced : 1;	/* it is unreplicated, and its view ends at the last sync */
 
-	/* Private to replication/. Other code may only test the pointers against NULL. */
-	bool is_dormant : 1;		  /* replica and far are placeholders (part_placement.c) */
+	/* Private to replication/, as far as `erased_end`. */
+	bool is_dormant : 1;		  /* it has only placeholders (part_placement.c) */
 	bool has_asked : 1, has_ends : 1; /* closed log: its ends were looked up, and found */
 	bool has_sequences : 1;		  /* the table is loaded up to the end of the log */
 	/* The producers' state must be loaded first, and requests wait for that (part_tier_log.h).

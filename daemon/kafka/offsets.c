@@ -284,8 +284,8 @@ static int find_epoch_end(struct read_ctx *rc, struct be_partition *p, int32_t e
  * them would take the lower end for a truncation. */
 static bool may_end_later(struct be_partition *p, int64_t end)
 {
-	return p->replica && !part_is_remote(p) && !part_is_led(p) && end == part_view(p)->end &&
-	       end < part_written(p);
+	return part_is_replicated(p) && !part_is_remote(p) && !part_is_led(p) &&
+	       end == part_view(p)->end && end < part_written(p);
 }
 
 static int find_epoch(struct request *r, struct be_partition *p, int32_t known, int32_t epoch,

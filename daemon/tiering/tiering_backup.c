@@ -331,7 +331,7 @@ static int64_t pending_bytes(struct be_topic *t, const struct metadata_topic *mt
 	for (uint32_t i = 0; i < t->part_cnt; i++) {
 		struct be_partition *p = t->parts[i];
 
-		if ((!p->log && !part_is_remote(p)) || !part_end_is(p, END_KNOWN) ||
+		if ((!part_has_log(p) && !part_is_remote(p)) || !part_end_is(p, END_KNOWN) ||
 		    !part_end_is(p, END_FRESH))
 			return -1;
 		sum += tier_lag_bytes(p, &mt->remote[i].extent);

@@ -96,7 +96,7 @@ void tiering_status(struct tiering *all, struct be_partition *p, bool has_ends, 
 	if (!p->topic->tiering)
 		return;
 	r = tier_remote(all, p);
-	has_size = has_ends && (part_is_remote(p) || p->log) && !part_size(p, &size);
+	has_size = has_ends && (part_is_remote(p) || part_has_log(p)) && !part_size(p, &size);
 	buf_printf(out, " local_bytes=%lld remote_bytes=%llu upload_lag_bytes=%lld",
 		   has_size ? (long long)size.bytes : -1, (unsigned long long)r->extent.bytes,
 		   has_ends ? (long long)tier_lag_bytes(p, &r->extent) : -1);
@@ -141,7 +141,7 @@ static void sum_topic(struct tiering *all, struct be_topic *t, uint64_t ret[METR
 			continue;
 		ret[REMOTE_BYTES] += mt->remote[i].extent.bytes;
 		ret[LOST_RECORDS] += lost_cnt(tp, &mt->remote[i].extent);
-		if (!tp || !p->log || part_is_remote(p))
+		if (!tp || !part_has_log(p) || part_is_remote(p))
 			continue;
 		lag = tier_lag_bytes(p, &mt->remote[i].extent);
 		ret[LAG_BYTES] += lag;

@@ -30,9 +30,10 @@ int __wrap_group_offset_put(struct group *g, const struct group_offset *o)
 }
 
 /* The commit is already decided, so every coordinator resumes it. */
-int __wrap_part_append(struct be_partition *p, const struct part_payload *what,
-		       const struct part_origin *from, const struct part_condition *condition,
-		       struct part_appended *ret, struct be_why *why)
+enum append_verdict __wrap_part_append(struct be_partition *p, const struct part_payload *what,
+				       const struct part_origin *from,
+				       const struct part_condition *condition,
+				       struct part_appended *ret, struct be_why *why)
 {
 	if (from && from->kind == ORIGIN_COMMIT && what->recs)
 		ASSERT(!triggers(what->recs->value, what->recs->value_len, "poison-commit"));

@@ -148,8 +148,9 @@ static int find_loss(struct read_ctx *rc, struct coord_part *part, int64_t *ret)
 	if (part_is_remote(p) && q->epoch >= 0)
 		return part_remote_kept(rc, p, q->top, q->epoch, ret);
 	/* As for committed offsets, an end that can still rise proves no loss. */
-	if (q->top > end && (part_is_remote(p) || (p->replica && (q->top <= part_written(p) ||
-								  q->epoch >= part_epoch(p)))))
+	if (q->top > end &&
+	    (part_is_remote(p) ||
+	     (part_is_replicated(p) && (q->top <= part_written(p) || q->epoch >= part_epoch(p)))))
 		return PART_AT_END;
 	if (p->is_open && !part_is_remote(p) && q->epoch >= 0)
 		r = part_find_lost(rc, p, q->top, q->epoch, &replaced);
