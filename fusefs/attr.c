@@ -6,7 +6,6 @@
 #include "fusefs/links/link_names.h"
 #include "fusefs/read/range.h"
 #include "fusefs/read/text.h"
-#include "fusefs/transactions/transaction_file.h"
 #include "fusefs/trash.h"
 #include "fusefs/write/producer_file.h"
 #include "fusefs/write/schema_file.h"

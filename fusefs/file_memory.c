@@ -59,8 +59,7 @@ static int check(struct fs *fs, const struct handle *h, bool is_modest, struct b
 {
 	if (!file_memory_refuses(fs, h->uid, is_modest))
 		return 0;
-	snprintf(why->text, sizeof(why->text), FILE_MEMORY_TEXT);
-	return -ENOMEM;
+	return why_fail(why, -ENOMEM, FILE_MEMORY_TEXT);
 }
 
 /* A user must still be able to find the cause, and to commit or acknowledge. */
@@ -90,9 +89,8 @@ int file_memory_check_repeat(struct handle *h, struct word data, struct be_why *
 		h->starved_hash = 0;
 		return 0;
 	}
-	snprintf(why->text, sizeof(why->text),
-		 "an earlier write failed inside a line because of memory.budget.bytes, and this "
-		 "one "
-		 "may be its rest: repeat that write, or reopen the file");
-	return -ENOMEM;
+	return why_fail(
+		why, -ENOMEM,
+		"an earlier write failed inside a line because of memory.budget.bytes, and this "
+		"one may be its rest: repeat that write, or reopen the file");
 }

@@ -141,10 +141,9 @@ void op_readdir(struct fs_req *req)
 		fs_reply_err(req, r);
 		return;
 	}
-	for (pos = end = entry_at(l, (size_t)off); end < l->text.len; end = entry_next(l, end)) {
+	for (pos = end = entry_at(l, (size_t)off); end < l->text.len; end = entry_next(l, end))
 		if (entry_next(l, end) - pos > req->in.size)
 			break;
-	}
 	l->next = end;
 	fs_reply_buf(req, pos < end ? l->text.data + pos : NULL, end - pos);
 	buf_fini(&once.text);

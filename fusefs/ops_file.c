@@ -4,7 +4,6 @@
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
 #include "fusefs/forward/remote.h"
-#include "fusefs/groups/group.h"
 #include "fusefs/groups/stream_commit.h"
 #include "fusefs/keys/key_feed.h"
 #include "fusefs/keys/key_files.h"
@@ -32,14 +31,10 @@
 #include "lib/protocol/files.h"
 #include "shared/backend/backend_groups.h"
 
-#include "lib/base/hash.h"
-#include "lib/base/log.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /*
  * `join`, whose reads wait, is a stream; or one thread's read and another's write of one descriptor

@@ -41,12 +41,10 @@ static int tunnel_open(struct read_ctx *rc, struct fs *fs, struct handle *h, con
 	struct identity who = { .uid = c->uid, .gid = c->gid };
 	struct socket_stream *s = NULL;
 
-	if (!h->can_read || fs_is_from(fs, FROM_SOCKET)) {
-		snprintf(
-			why->text, sizeof(why->text),
+	if (!h->can_read || fs_is_from(fs, FROM_SOCKET))
+		return why_fail(
+			why, -EPERM,
 			"only a gateway on the mount writes to this file, and opens it read-write");
-		return -EPERM;
-	}
 	if (!session_groups(c->pid, &who.groups, &who.group_cnt))
 		s = stream_new(fs->be.streams, &who, session_tgid(c->pid));
 	identity_fini(&who);

@@ -52,10 +52,9 @@ static int open_file(struct read_ctx *rc, struct fs *fs, struct handle *h, const
 	f->is_connection = limiter_connect(fs->be.limiter, h->uid);
 	if (f->is_connection)
 		return 0;
-	snprintf(why->text, sizeof(why->text), "uid %u has reached its quota connections=%llu",
-		 h->uid,
-		 (unsigned long long)limiter_limit(fs->be.limiter, h->uid, QUOTA_CONNECTIONS));
-	return -EDQUOT;
+	return why_fail(
+		why, -EDQUOT, "uid %u has reached its quota connections=%llu", h->uid,
+		(unsigned long long)limiter_limit(fs->be.limiter, h->uid, QUOTA_CONNECTIONS));
 }
 
 /* A connection that was admitted stays, even if the quota has been lowered since. */

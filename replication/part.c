@@ -352,8 +352,7 @@ int part_open_log(struct read_ctx *rc, struct be_partition *p, struct be_why *wh
 	/* A request must not wait for the logs that are opened in the background. */
 	if (p->opening->is_unasked) {
 		p->opening->is_unasked = false;
-		list_remove(&p->opening->link);
-		list_put(&all->openings, &p->opening->link);
+		list_move(&all->openings, &p->opening->link);
 	}
 	rc->part = p;
 	return read_misses(rc, MISS_RECOVERY);
@@ -372,8 +371,7 @@ void part_open_soon(struct be_partition *p)
 		(void)!part_open_log(READ_NOW, p, &why);
 	} else if (!opening_new(p)) {
 		p->opening->is_unasked = true;
-		list_remove(&p->opening->link);
-		list_put(&all->unasked, &p->opening->link);
+		list_move(&all->unasked, &p->opening->link);
 	}
 }
 
@@ -415,11 +413,8 @@ static void waiters_done(struct parts *all, struct list *waiters)
 {
 	struct list now;
 
-	if (list_is_empty(waiters))
-		return;
-	now = *waiters;
-	now.next->prev = now.prev->next = &now;
-	list_init(waiters);
+	list_init(&now);
+	list_put_all(&now, waiters);
 	while (!list_is_empty(&now)) {
 		struct part_waiter *w = LIST_ENTRY(now.next, struct part_waiter, link);
 		struct completion *token = w->token;
@@ -444,11 +439,7 @@ static void opening_end(struct parts *all, struct opening *o, int err, const str
 		o->p->open_why = strdup(why->text);
 	}
 	list_init(&waiters);
-	if (!list_is_empty(&o->waiters)) {
-		waiters = o->waiters;
-		waiters.next->prev = waiters.prev->next = &waiters;
-		list_init(&o->waiters);
-	}
+	list_put_all(&waiters, &o->waiters);
 	list_remove(&o->link);
 	opening_free(o);
 	waiters_done(all, &waiters);

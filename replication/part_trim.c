@@ -168,9 +168,7 @@ void part_on_trimmed(struct be_partition *p, uint32_t node, int64_t start)
 
 	if (!pr || p->is_dormant)
 		return;
-	LIST_FOREACH(pos, &pr->trims) {
-		struct trim_entry *e = LIST_ENTRY(pos, struct trim_entry, link);
-
+	LIST_FOREACH_ENTRY(struct trim_entry, e, &pr->trims, link) {
 		for (unsigned i = 0; start >= e->offset && i < pr->r.set.cnt; i++)
 			if (pr->r.set.v[i].node == node)
 				e->confirmed[i] = node;

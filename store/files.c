@@ -10,7 +10,6 @@
 #include "store/texts.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #define MARKER "clean-shutdown"
 #define MARKER_NEW "clean-shutdown.new"

@@ -5,7 +5,6 @@
 #include "store/store_impl.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 static bool parse_name(const char *name, uint64_t *ret_index, uint64_t *ret_term)
 {

@@ -1,6 +1,5 @@
 #include "store/store.h"
 
-#include "lib/base/fund.h"
 #include "lib/base/log.h"
 #include "store/store_impl.h"
 

@@ -45,17 +45,14 @@ void access_adopt_account(struct access_draft *d, const char *name)
 int access_propose(const struct access_draft *d, struct completion *token, struct be_why *why)
 {
 	struct metadata_cmd cmd = { .kind = METADATA_ACCESS, .actor = metadata_actor_of(d->uid) };
-	struct buf sections;
+	struct buf sections = { 0 };
 	int r;
 
-	buf_init(&sections);
 	for (unsigned i = 0; i < ACCESS_TABLE_CNT; i++)
 		access_put_section(&sections, (enum access_table)i, &d->changes[i]);
 	r = buf_err(&sections);
-	if (!r && sections.len > ACCESS_COMMAND_MAX) {
-		snprintf(why->text, sizeof(why->text), "too many changes at once");
-		r = -EMSGSIZE;
-	}
+	if (!r && sections.len > ACCESS_COMMAND_MAX)
+		r = why_fail(why, -EMSGSIZE, "too many changes at once");
 	cmd.revision = d->revision;
 	cmd.access = sections.data;
 	cmd.access_len = (uint32_t)sections.len;

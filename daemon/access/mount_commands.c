@@ -131,9 +131,8 @@ static struct acl_object deleted_object(const struct metadata_deleted *d)
 static bool may_reference(const struct proposal *p)
 {
 	struct metadata_reference ref;
-	struct cursor c;
+	struct cursor c = cur_of(p->cmd->references, p->cmd->references_len);
 
-	cur_init(&c, p->cmd->references, p->cmd->references_len);
 	while (metadata_next_reference(&c, &ref)) {
 		const struct metadata_subject *s = metadata_find_subject(p->md, ref.subject);
 

@@ -11,7 +11,6 @@
 #include "daemon/tiering/tiering.h"
 #include "lib/record/json_text.h"
 #include "replication/replica/part_inspect.h"
-#include "shared/backend/backend_groups.h"
 #include "shared/backend/backend_lines.h"
 
 #include "lib/base/name.h"

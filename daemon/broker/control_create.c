@@ -56,11 +56,10 @@ static int create(struct broker *b, const struct be_caller *caller, char *line,
 
 	strtok_r(line, whitespace, &rest);
 	name = strtok_r(NULL, whitespace, &rest);
-	if (!name || strlen(name) > TOPIC_NAME_MAX) {
-		snprintf(why->text, sizeof(why->text),
-			 "create requires a topic name of at most %d characters", TOPIC_NAME_MAX);
-		return name ? -ENAMETOOLONG : -EINVAL;
-	}
+	if (!name || strlen(name) > TOPIC_NAME_MAX)
+		return why_fail(why, name ? -ENAMETOOLONG : -EINVAL,
+				"create requires a topic name of at most %d characters",
+				TOPIC_NAME_MAX);
 	if (host_check_caller(&b->host, caller, ACL_NEW(ACL_TOPIC, name), ACL_CREATE, 0, why))
 		return -EACCES;
 	snprintf(cmd.name, sizeof(cmd.name), "%s", name);

@@ -129,7 +129,6 @@ int control_elect(struct broker *b, uint32_t uid, const struct be_topic *t, bool
 	for (size_t i = 0; i < cnt && !e->err; i++)
 		propose(&e->v[i]);
 	if (e->pending_cnt) {
-		list_init(&e->link);
 		list_put(&b->trims, &e->link);
 		return -EINPROGRESS;
 	}

@@ -9,7 +9,6 @@
 #include "daemon/broker/letter_erasure.h"
 #include "lib/base/hash.h"
 #include "lib/base/log.h"
-#include "lib/base/word_parse.h"
 #include "lib/record/key_path.h"
 #include "replication/keys/part_keys.h"
 

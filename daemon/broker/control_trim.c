@@ -90,7 +90,6 @@ int control_trim(struct broker *b, uint32_t uid, const struct part_trim *v, unsi
 	}
 	for (unsigned i = 0; i < cnt; i++)
 		v[i].part->topic->refs++;
-	list_init(&t->link);
 	list_put(&b->trims, &t->link);
 	return r;
 }

@@ -185,7 +185,6 @@ void forecast_start(struct broker *b, const struct metadata_topic *mt,
 	*f = wanted;
 	memcpy(f->topic_id, mt->id, 16);
 	f->read.since = parts_round(b->host.parts);
-	list_init(&f->link);
 	list_put(&b->trims, &f->link);
 	if (!yields || parts_take_turn(b->host.parts, &f->resumed) != -EINPROGRESS)
 		step(&f->resumed, 0, NULL);

@@ -97,13 +97,11 @@ static bool has_coordinators(const struct host *host)
 void horizons_on_report(struct horizons *all, struct host *host, uint32_t node, const void *data,
 			size_t len)
 {
-	struct horizon_shards *shards;
-	struct cursor in;
+	struct cursor in = cur_of(data, len);
 	int64_t now_ms;
-	unsigned kind;
+	unsigned kind = cur_get_u8(&in);
+	struct horizon_shards *shards;
 
-	cur_init(&in, data, len);
-	kind = cur_get_u8(&in);
 	shards = kind < HORIZON_KIND_CNT && has_coordinators(host) ? shards_of(all, host, kind)
 								   : NULL;
 	if (!shards || cur_get_le32(&in) != shards->cnt)

@@ -15,7 +15,6 @@
 #include "daemon/broker/broker.h"
 #include "lib/base/log.h"
 #include "lib/record/letter.h"
-#include "replication/keys/part_erase.h"
 #include "replication/read/part_cursor.h"
 
 #include <errno.h>

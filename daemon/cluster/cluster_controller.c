@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* A proposal that has not taken effect after this long is repeated. */
 #define RETRY_MS 500

@@ -127,10 +127,9 @@ void fitness_on_message(struct cluster *c, struct peer *p, const struct wire_mes
 {
 	struct fitness next = { .of_all = known_reason(m->unfit) };
 	struct wire_partition part;
-	struct cursor cur;
+	struct cursor cur = cur_of(m->data, m->len);
 	uint8_t reason;
 
-	cur_init(&cur, m->data, m->len);
 	while (wire_next_unfit(&cur, &part, &reason))
 		add(&next, &part, known_reason(reason));
 	replace(c, &p->fitness, &next);

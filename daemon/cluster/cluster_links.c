@@ -156,9 +156,8 @@ static void send_heartbeats(struct cluster *c, bool has_changed)
 		.applied = metadata_applied_index(host_metadata(c->host)),
 		.sync_us = delays_sync_us(c),
 	};
-	struct buf links;
+	struct buf links = { 0 };
 
-	buf_init(&links);
 	for (unsigned i = 0; i < c->peer_cnt; i++)
 		if (c->peers[i].link != WIRE_LINK_NONE)
 			wire_put_link(&links, c->peers[i].node, c->peers[i].link);

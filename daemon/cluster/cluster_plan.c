@@ -209,12 +209,11 @@ int cluster_dry_run(struct cluster *c, struct completion *token, struct be_why *
 	struct dry_run *d = &c->dry_run;
 	int err;
 
-	if (is_mount(c) || d->token) {
-		snprintf(why->text, sizeof(why->text), "%s",
-			 d->token ? "another dry run is in progress on this broker"
-				  : "a dry run requires a broker's mount, not a client-only mount");
-		return d->token ? -EBUSY : -EOPNOTSUPP;
-	}
+	if (is_mount(c) || d->token)
+		return why_fail(
+			why, d->token ? -EBUSY : -EOPNOTSUPP, "%s",
+			d->token ? "another dry run is in progress on this broker"
+				 : "a dry run requires a broker's mount, not a client-only mount");
 	err = plan_begin(c, &d->planning);
 	if (err)
 		return err;
@@ -245,9 +244,8 @@ void dry_run_step(struct cluster *c)
 		err = buf_err(&d->text);
 	} else if (d->planning.awaited_cnt &&
 		   c->mono_ms - d->began_ms >= c->o->config.request_timeout_ms) {
-		snprintf(why.text, sizeof(why.text), "broker %u did not report its partition sizes",
-			 d->planning.awaited[0]);
-		err = -EHOSTUNREACH;
+		err = why_fail(&why, -EHOSTUNREACH, "broker %u did not report its partition sizes",
+			       d->planning.awaited[0]);
 	} else {
 		return;
 	}

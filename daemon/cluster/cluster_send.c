@@ -72,9 +72,8 @@ void cluster_send_direct(struct cluster *c, uint32_t node, const void *data, siz
 
 static void send_relayed(struct cluster *c, const struct peer *p, const void *data, size_t len)
 {
-	struct buf head;
+	struct buf head = { 0 };
 
-	buf_init(&head);
 	wire_put_relay(&head, &(struct wire_relay){ .from = c->self.node, .to = p->node });
 	if (!buf_err(&head) && !buf_err(&c->out)) {
 		struct iovec iov[] = { { .iov_base = head.data, .iov_len = head.len },

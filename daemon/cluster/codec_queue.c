@@ -89,8 +89,7 @@ static void start_job(struct codec_queue *q, struct disk *d)
 	for (size_t len = 0; len < JOB_BYTES && !list_is_empty(&q->waiting);) {
 		struct codec_item *it = item_at(q->waiting.next);
 
-		list_remove(&it->link);
-		list_put(&j->items, &it->link);
+		list_move(&j->items, &it->link);
 		len += it->plain_len;
 		j->is_done &= !it->convert;
 	}

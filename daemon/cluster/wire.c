@@ -589,9 +589,8 @@ void wire_put_link(struct buf *b, uint32_t node, enum wire_link link)
 
 enum wire_link wire_find_link(const void *data, size_t len, uint32_t node)
 {
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 
-	cur_init(&c, data, len);
 	while (cur_left(&c) && !c.err) {
 		uint32_t other = cur_get_le32(&c);
 		uint8_t link = cur_get_u8(&c);
@@ -615,11 +614,10 @@ void wire_put_readings(struct buf *b, const struct wire_readings *r)
 
 bool wire_find_readings(const void *data, size_t len, struct wire_readings *ret)
 {
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 	uint32_t node;
 	uint64_t ms;
 
-	cur_init(&c, data, len);
 	do {
 		node = cur_get_le32(&c);
 		cur_get_u8(&c);
@@ -764,10 +762,9 @@ static int get_of_partition(struct cursor *c, struct wire_message *ret)
 
 int wire_get(const void *data, size_t len, struct wire_message *ret)
 {
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 	int r = 0;
 
-	cur_init(&c, data, len);
 	ret->kind = (enum wire_kind)cur_get_u8(&c);
 	ret->data = NULL;
 	ret->len = 0;

@@ -22,9 +22,8 @@ enum wire_kind wire_plain_kind(const uint8_t *message)
 int wire_get_compressed(const void *data, size_t len, struct wire_compressed *ret)
 {
 	struct wire_compressed m;
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 
-	cur_init(&c, data, len);
 	m.data_len = cur_get_le32(&c);
 	m.head.len = cur_get_u8(&c);
 	m.head.text = cur_get(&c, m.head.len);

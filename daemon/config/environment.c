@@ -91,11 +91,10 @@ static int apply_setting(struct config *c, const struct variable *v, const char 
 			 char ret_sentence[SENTENCE_MAX])
 {
 	char setting[sizeof(v->name)], sentence[SENTENCE_MAX] = "out of memory";
-	struct buf line;
+	struct buf line = { 0 };
 	int err;
 
 	setting_of(v->name + strlen(prefix), setting, sizeof(setting));
-	buf_init(&line);
 	buf_printf(&line, "%s=%s", setting, v->value);
 	err = buf_err(&line);
 	if (!err)

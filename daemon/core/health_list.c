@@ -354,9 +354,8 @@ static void decode_problem(struct cursor *c, uint8_t tag, struct health_set *set
 
 int health_decode(const void *data, size_t len, struct health *h)
 {
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 
-	cur_init(&c, data, len);
 	while (cur_left(&c)) {
 		const char *name = get_text(&c);
 		struct health_set *set = NULL; /* a later release has more conditions */

@@ -167,13 +167,10 @@ void connections_tick(struct kafka_front *front, int64_t mono_ms)
 
 	if (list_is_empty(&front->requests) || !host->ops->is_isolated(host))
 		return;
-	LIST_FOREACH(pos, &front->requests) {
-		const struct request *r = LIST_ENTRY(pos, struct request, all_link);
-
+	LIST_FOREACH_ENTRY(const struct request, r, &front->requests, all_link)
 		if (r->connection && !r->is_finished &&
 		    stalled_since_ms(r) <= mono_ms - host->options->config.session_timeout_ms)
 			stream_hang_up(r->connection->stream);
-	}
 }
 
 static void on_turn(struct limiter_waiter *w, bool has_turn)

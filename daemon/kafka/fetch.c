@@ -478,8 +478,7 @@ static void on_sent(struct pass *x)
 		e->part->bytes_out += e->read_bytes + e->saved_bytes;
 		bytes += e->read_bytes + e->saved_bytes;
 		f->front->cached_bytes += e->original_bytes;
-		list_remove(&e->dirty_link);
-		list_put(&served, &e->dirty_link);
+		list_move(&served, &e->dirty_link);
 	}
 	list_put_all(&f->session->dirty, &served);
 	if (bytes)

@@ -50,8 +50,7 @@ void fetch_ahead_plan(struct fetch *f, const struct fetch_entry *e, int64_t offs
 						    .number = e->part->number,
 						    .max_bytes = e->max_bytes,
 						    .offset = offset };
-	if (list_is_empty(&a->link))
-		list_put(&f->front->reading_ahead, &a->link);
+	list_set(&f->front->reading_ahead, &a->link, true);
 }
 
 void fetch_ahead_reset(struct fetch *f)

@@ -107,8 +107,7 @@ static struct fetch_entry *entry_get(struct fetch_session *s, struct fetch_topic
 
 void fetch_entry_touch(struct fetch_entry *e)
 {
-	if (list_is_empty(&e->dirty_link))
-		list_put(&e->session->dirty, &e->dirty_link);
+	list_set(&e->session->dirty, &e->dirty_link, true);
 }
 
 void fetch_entry_watch(struct fetch_entry *e, struct be_partition *p)

@@ -48,8 +48,7 @@ static int64_t take_growth(struct fetch_entry *e)
 
 void kafka_on_change(struct be_partition *p)
 {
-	LIST_FOREACH(pos, &p->fetchers) {
-		struct fetch_entry *e = LIST_ENTRY(pos, struct fetch_entry, watch_link);
+	LIST_FOREACH_ENTRY(struct fetch_entry, e, &p->fetchers, watch_link) {
 		struct fetch *f = e->session->fetch;
 		int64_t bytes;
 

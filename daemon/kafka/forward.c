@@ -345,12 +345,9 @@ static bool is_forwardable(const void *data, size_t len)
 
 static bool is_running(const struct forwarder *all, uint32_t node, uint64_t id)
 {
-	LIST_FOREACH(pos, &all->guests) {
-		const struct guest *g = LIST_ENTRY(pos, struct guest, link);
-
+	LIST_FOREACH_ENTRY(const struct guest, g, &all->guests, link)
 		if (g->node == node && g->id == id)
 			return true;
-	}
 	return false;
 }
 
@@ -412,9 +409,7 @@ void forwarder_receive(struct kafka_front *front, uint32_t node, const struct fo
 		on_request(front, node, head, data, len);
 		return;
 	}
-	LIST_FOREACH(pos, &front->forwarder.sent) {
-		struct forward *f = LIST_ENTRY(pos, struct forward, link);
-
+	LIST_FOREACH_ENTRY(struct forward, f, &front->forwarder.sent, link) {
 		if (f->id != head->id || f->node != node)
 			continue;
 		on_response(f, head, data, len);

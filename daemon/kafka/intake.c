@@ -156,9 +156,8 @@ static bool get_summary(struct word batch, struct wire_batch *ret_head, bool *re
 			struct compressed *ret)
 {
 	struct wire_batch head = { 0 };
-	struct cursor c;
+	struct cursor c = cur_of(batch.text, batch.len);
 
-	cur_init(&c, batch.text, batch.len);
 	if ((int64_t)be64toh(cur_get_le64(&c)) != SOCKET_SUMMARY)
 		return false;
 	head.producer_id = (int64_t)cur_get_le64(&c);

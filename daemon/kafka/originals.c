@@ -3,7 +3,6 @@
 #include "lib/base/assert.h"
 #include "lib/base/hash.h"
 
-#include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>

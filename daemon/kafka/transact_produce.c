@@ -231,13 +231,11 @@ static void submit_one(struct request *r, struct produce_job *p, uint32_t idx, s
 	int err, error = decode_batch(r, s->upload.part, batch_of(r, part), in, &got, &why);
 
 	if (!error && (got.sequence > SEQUENCE_MASK || got.producer != client->producer ||
-		       got.epoch != client->epoch)) {
-		snprintf(why.text, sizeof(why.text),
-			 "transactional batches need sequence numbers, and one producer ID and "
-			 "epoch "
-			 "per request");
-		error = ERROR_INVALID_RECORD;
-	}
+		       got.epoch != client->epoch))
+		error = why_fail(
+			&why, ERROR_INVALID_RECORD,
+			"transactional batches need sequence numbers, and one producer ID and "
+			"epoch per request");
 	if (error) {
 		reject(r, p, idx, error, error == ERROR_MESSAGE_TOO_LARGE ? -EMSGSIZE : -EINVAL,
 		       &why);

@@ -58,9 +58,7 @@ void query_start(struct link *l, struct link_query *q, enum mirror_query kind,
 
 static void on_reply(struct channel *c, const struct mirror_message *m)
 {
-	LIST_FOREACH(pos, &c->queries) {
-		struct link_query *q = LIST_ENTRY(pos, struct link_query, entry);
-
+	LIST_FOREACH_ENTRY(struct link_query, q, &c->queries, entry) {
 		if (q->serial != m->serial)
 			continue;
 		q->is_topicfs = m->kind;

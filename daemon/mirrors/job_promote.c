@@ -13,9 +13,8 @@ static void report_conflicts(struct run *r)
 {
 	const struct buf *conflicts = &r->link->steward->conflicts;
 	struct survey_row row;
-	struct cursor c;
+	struct cursor c = cur_of(conflicts->data, conflicts->len);
 
-	cur_init(&c, conflicts->data, conflicts->len);
 	while (survey_next_row(&c, &row))
 		run_report(r, "not copied: topic %.*s: %.*s", (int)row.name.len, row.name.text,
 			   (int)row.reason.len, row.reason.text);

@@ -64,12 +64,9 @@ void request_free(struct link_request *q)
 
 void requests_on_applied(struct mirrors *all)
 {
-	LIST_FOREACH(pos, &all->requests) {
-		struct link_request *q = LIST_ENTRY(pos, struct link_request, entry);
-
+	LIST_FOREACH_ENTRY(struct link_request, q, &all->requests, entry)
 		if (!q->out && !*q->removed)
 			look_at_job(q);
-	}
 }
 
 static void finish_read(struct link_request *q)
@@ -176,8 +173,7 @@ void requests_step(struct mirrors *all)
 		struct link_request *q = LIST_ENTRY(todo.next, struct link_request, entry);
 		struct completion *token = q->token;
 
-		list_remove(&q->entry);
-		list_put(&all->requests, &q->entry);
+		list_move(&all->requests, &q->entry);
 		if (*q->removed)
 			finish_removal(q);
 		else if (!q->out)
@@ -195,9 +191,7 @@ void requests_step(struct mirrors *all)
 
 void requests_stop(struct mirrors *all)
 {
-	LIST_FOREACH(pos, &all->requests) {
-		struct link_request *q = LIST_ENTRY(pos, struct link_request, entry);
-
+	LIST_FOREACH_ENTRY(struct link_request, q, &all->requests, entry) {
 		set_result(
 			q, -EHOSTUNREACH,
 			q->out ? "the broker is shutting down"

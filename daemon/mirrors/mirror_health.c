@@ -83,9 +83,8 @@ static void check_steward(const struct link *l, struct health_object link, struc
 {
 	const struct steward *s = l->steward;
 	struct survey_row row;
-	struct cursor c;
+	struct cursor c = cur_of(s->conflicts.data, s->conflicts.len);
 
-	cur_init(&c, s->conflicts.data, s->conflicts.len);
 	if (survey_next_row(&c, &row))
 		report_conflict(l, link, &row, h);
 	cur_init(&c, s->splits.data, s->splits.len);

@@ -56,9 +56,8 @@ static bool measure(const struct mirror_topic *t, int64_t gauges[GAUGE_CNT], uns
 static void count_rows(const struct buf *rows, unsigned *cnts)
 {
 	struct survey_row row;
-	struct cursor c;
+	struct cursor c = cur_of(rows->data, rows->len);
 
-	cur_init(&c, rows->data, rows->len);
 	while (survey_next_row(&c, &row))
 		cnts[row.status]++;
 }
@@ -70,8 +69,7 @@ static void put_link(struct link *l, struct buf families[GAUGE_CNT + 1])
 						      "fetch_age_seconds" };
 	unsigned cnts[STATUS_CNT] = { 0 };
 
-	LIST_FOREACH(pos, &l->all->topics) {
-		const struct mirror_topic *t = LIST_ENTRY(pos, struct mirror_topic, entry);
+	LIST_FOREACH_ENTRY(const struct mirror_topic, t, &l->all->topics, entry) {
 		int64_t gauges[GAUGE_CNT] = { 0 };
 
 		if (t->link != l || !measure(t, gauges, cnts))

@@ -35,12 +35,9 @@ struct mirrors *mirrors_new(struct host *host)
 
 static void remove_link(struct link *l)
 {
-	LIST_FOREACH(pos, &l->all->topics) {
-		struct mirror_topic *t = LIST_ENTRY(pos, struct mirror_topic, entry);
-
+	LIST_FOREACH_ENTRY(struct mirror_topic, t, &l->all->topics, entry)
 		if (t->link == l)
 			pulls_free(t);
-	}
 	steward_free(l);
 	channel_close(l);
 	link_free(l);

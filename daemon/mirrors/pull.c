@@ -233,8 +233,7 @@ static void step_all_pending(struct link *l)
 	while (!list_is_empty(&todo) && (cnt % 8 != 7 || host_mono_us() < until_us)) {
 		struct pull *p = LIST_ENTRY(todo.next, struct pull, pending);
 
-		list_remove(&p->pending);
-		list_put(&all->pending, &p->pending);
+		list_move(&all->pending, &p->pending);
 		if (p->due_ms <= now_ms || cnt % 8 == 7)
 			cnt++;
 		if (p->due_ms <= now_ms)

@@ -30,9 +30,8 @@ static int compare(struct pull *p, const struct mirror_demotion *d)
 	int32_t epoch = d->copied_epoch;
 	int r = 0;
 
-	if (d->copied_end > start && d->copied_epoch >= 0) {
+	if (d->copied_end > start && d->copied_epoch >= 0)
 		r = part_epoch_end(READ_NOW, p->part, d->copied_epoch, &epoch, &end);
-	}
 	if (r)
 		return r;
 	if (d->copied_end > start &&

@@ -159,10 +159,7 @@ const struct metadata_topic *run_next_mirror(const struct run *r, uint32_t *idx)
 
 struct cursor run_rows(const struct run *r)
 {
-	struct cursor c;
-
-	cur_init(&c, r->query.rows.data, r->query.rows.len);
-	return c;
+	return cur_of(r->query.rows.data, r->query.rows.len);
 }
 
 void run_report(struct run *r, const char *fmt, ...)

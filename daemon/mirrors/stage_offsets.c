@@ -246,9 +246,8 @@ static void add_offset(struct run *r, const struct mirror_row *row, struct buf *
 static void fill_chunk(struct run *r, struct storing *s)
 {
 	struct mirror_row row, first;
-	struct cursor rows;
+	struct cursor rows = cur_of(r->commits.data, r->commits.len);
 
-	cur_init(&rows, r->commits.data, r->commits.len);
 	rows.pos = r->work_pos;
 	for (s->cnt = 0; s->cnt < CHUNK_CNT && mirror_row_next(&rows, &first);) {
 		struct group_request *q = &s->requests[s->cnt];

@@ -14,9 +14,7 @@ static void put_pulls(struct link *l, bool asks_sync, struct buf *out)
 {
 	struct survey_row row;
 
-	LIST_FOREACH(pos, &l->all->topics) {
-		const struct mirror_topic *t = LIST_ENTRY(pos, struct mirror_topic, entry);
-
+	LIST_FOREACH_ENTRY(const struct mirror_topic, t, &l->all->topics, entry) {
 		for (uint32_t i = 0; t->link == l && i < t->pull_cnt; i++)
 			if (t->pulls[i] && pull_describe(t->pulls[i], asks_sync, &row))
 				survey_put_row(out, &row);

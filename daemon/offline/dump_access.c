@@ -5,10 +5,9 @@
 void dump_access(struct buf *out, const struct metadata_cmd *cmd)
 {
 	struct cursor sections, changes;
-	struct buf lines;
+	struct buf lines = { 0 };
 	unsigned table;
 
-	buf_init(&lines);
 	cur_init(&sections, cmd->access, cmd->access_len);
 	while (access_next_section(&sections, &table, &changes)) {
 		buf_reset(&lines);

@@ -239,14 +239,13 @@ static int write_snapshot(struct rescue *r, const uint8_t cluster_id[16])
 {
 	struct metadata *md = metalog_state(r->meta);
 	char path[128];
-	struct buf b;
+	struct buf b = { 0 };
 	int err;
 
 	metadata_adopt_overrides(md, store_directory_id(r->o.store));
 	metadata_rescue(md, cluster_id, r->term);
 	metalog_snapshot_path(metadata_applied_index(md), metadata_applied_term(md), path,
 			      sizeof(path));
-	buf_init(&b);
 	metadata_encode(md, &b);
 	err = buf_err(&b);
 	if (!err)

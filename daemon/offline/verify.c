@@ -12,7 +12,6 @@
 #include "store/log/copy_mark.h"
 #include "store/log/keys/key_file.h"
 #include "store/log/marker.h"
-#include "store/log/segment.h"
 #include "store/log/start_mark.h"
 #include "store/texts.h"
 

@@ -43,9 +43,8 @@ static bool add_reached(const struct metadata *md, struct reach *reach, const ui
 			size_t len)
 {
 	struct metadata_reference ref;
-	struct cursor c;
+	struct cursor c = cur_of(references, len);
 
-	cur_init(&c, references, len);
 	while (metadata_next_reference(&c, &ref)) {
 		const struct metadata_schema *m;
 

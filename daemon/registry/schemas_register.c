@@ -84,9 +84,8 @@ static int check_access(struct draft *d, const struct metadata_subject *s, unsig
 static bool has_name(const struct buf *references, const char *name)
 {
 	struct metadata_reference ref;
-	struct cursor c;
+	struct cursor c = cur_of(references->data, references->len);
 
-	cur_init(&c, references->data, references->len);
 	while (metadata_next_reference(&c, &ref))
 		if (!strcmp(ref.name, name))
 			return true;
@@ -534,11 +533,10 @@ static bool has_reference(const struct be_schema_text *sent, const struct metada
 static int is_same_schema(struct draft *d, const struct metadata_schema *m)
 {
 	struct metadata_reference ref;
+	struct cursor c = cur_of(m->references, m->references_len);
 	uint32_t cnt = 0;
-	struct cursor c;
 	int r;
 
-	cur_init(&c, m->references, m->references_len);
 	for (; metadata_next_reference(&c, &ref); cnt++)
 		if (!has_reference(d->sent, &ref))
 			return 0;

@@ -81,10 +81,9 @@ static struct value_schema *find_readable(const struct host *host, const struct 
 	const struct values *v = host->values;
 	size_t low = ARRAY_SEARCH(i, 0, v->cnt, v->schemas[i].id < id);
 
-	for (; low < v->cnt && v->schemas[low].id == id; low++) {
+	for (; low < v->cnt && v->schemas[low].id == id; low++)
 		if (may_read(host, who, &v->schemas[low]))
 			return &v->schemas[low];
-	}
 	return NULL;
 }
 

@@ -271,9 +271,7 @@ static void repair_all(struct tiering *all)
 {
 	all->marker.due_ms = 0;
 	tier_add_unopened(all);
-	LIST_FOREACH(pos, &all->checks) {
-		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
+	LIST_FOREACH_ENTRY(struct tier_part, tp, &all->checks, check.link) {
 		if (tp->part->is_elsewhere || (part_is_replicated(tp->part) &&
 					       part_leader(tp->part) != all->host->options->node))
 			continue;
@@ -344,9 +342,7 @@ static void watch_clock(struct tiering *all)
 	all->skew_ms = skew_ms;
 	if (!has_jumped)
 		return;
-	LIST_FOREACH(pos, &all->checks) {
-		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
+	LIST_FOREACH_ENTRY(struct tier_part, tp, &all->checks, check.link) {
 		if (timer_due_ms(&tp->look) == INT64_MAX)
 			continue;
 		tp->checked_ms = 0;

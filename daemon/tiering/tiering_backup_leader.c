@@ -51,8 +51,7 @@ static void reply(struct tiering *all)
 	unsigned failed_cnt = 0;
 
 	all->leading.is_active = false;
-	LIST_FOREACH(pos, &all->checks) {
-		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
+	LIST_FOREACH_ENTRY(struct tier_part, tp, &all->checks, check.link) {
 		const enum outcome o = is_led(all, tp->part) ? advance(all, tp) : UPLOADED;
 
 		if (o != UPLOADED && failed_cnt++ < NAMED_MAX)
@@ -84,9 +83,7 @@ void backup_leader_step(struct tiering *all)
 	all->leading.due_ms = now_ms + POLL_MS + all->part_cnt / 100;
 	timers_wake_at(&all->host->timers, all->leading.due_ms);
 	tier_add_unopened(all);
-	LIST_FOREACH(pos, &all->checks) {
-		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
+	LIST_FOREACH_ENTRY(struct tier_part, tp, &all->checks, check.link) {
 		if (!is_led(all, tp->part) || advance(all, tp) != PENDING)
 			continue;
 		pending_cnt++;

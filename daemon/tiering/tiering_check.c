@@ -165,8 +165,7 @@ void checks_step(struct tiering *all)
 	for (uint32_t left = is_first ? 0 : MIN(all->part_cnt, VISITS_MAX); left; left--) {
 		struct tier_part *tp = LIST_ENTRY(all->checks.next, struct tier_part, check.link);
 
-		list_remove(&tp->check.link);
-		list_put(&all->checks, &tp->check.link);
+		list_move(&all->checks, &tp->check.link);
 		if (!has_unchecked(all, tp))
 			continue;
 		tp->check.is_due = true;

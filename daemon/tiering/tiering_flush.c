@@ -34,11 +34,8 @@ static unsigned count_behind(const struct tiering *all, bool only_uploading)
 {
 	unsigned cnt = 0;
 
-	LIST_FOREACH(pos, &all->checks) {
-		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
+	LIST_FOREACH_ENTRY(const struct tier_part, tp, &all->checks, check.link)
 		cnt += is_behind(tp) && (!only_uploading || can_upload(all, tp));
-	}
 	return cnt;
 }
 
@@ -59,9 +56,7 @@ static unsigned count_lagging(const struct tiering *all)
 void flush_on_notice(struct tiering *all)
 {
 	producers_keep(all->host->producers);
-	LIST_FOREACH(pos, &all->checks) {
-		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
+	LIST_FOREACH_ENTRY(struct tier_part, tp, &all->checks, check.link) {
 		tp->flush_to = part_written(tp->part);
 		if (tp->flush_to > part_uploaded(tp->part)->end)
 			tier_schedule(all, tp, 0);
@@ -121,12 +116,9 @@ static bool is_emptied(const struct tiering *all)
 
 static bool has_damage(const struct tiering *all)
 {
-	LIST_FOREACH(pos, &all->checks) {
-		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
+	LIST_FOREACH_ENTRY(const struct tier_part, tp, &all->checks, check.link)
 		if (tier_is_repairing(tp) || tier_has_losses(tp))
 			return true;
-	}
 	return is_emptied(all);
 }
 
@@ -230,11 +222,8 @@ void tiering_flush(struct tiering *all)
 	host_wake(host);
 	all->flush.until_ms = host_round_ms(all->host) + limit_ms;
 	tier_add_unopened(all);
-	LIST_FOREACH(pos, &all->checks) {
-		struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
+	LIST_FOREACH_ENTRY(struct tier_part, tp, &all->checks, check.link)
 		tp->awaited_to = awaited_end(tp->part);
-	}
 	/* The shutdown would wait for commands that cannot be committed. */
 	if (host->cluster && !has_quorum(host)) {
 		finish(all, obstacle(all));

@@ -41,8 +41,7 @@ void job_start(struct tiering *all, struct tier_part *tp, const struct tier_job_
 			list_remove(&tp->queued);
 			queue = queue->next;
 		}
-		if (list_is_empty(&tp->queued))
-			list_put(queue, &tp->queued);
+		list_set(queue, &tp->queued, true);
 		return;
 	}
 	list_remove(&tp->queued);

@@ -3,7 +3,6 @@
 
 #include "daemon/coordinators/producers/producers.h"
 #include "lib/base/assert.h"
-#include "store/replica/copy.h"
 #include "store/replica/sequences.h"
 
 #include <stdio.h>

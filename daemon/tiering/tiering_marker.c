@@ -194,10 +194,8 @@ int tiering_repair(struct tiering *all, struct completion *token, struct be_why 
 		problem = "the store was taken over, or is newer than this broker's metadata";
 	else if (all->marker.token)
 		problem = "another repair-store is being started";
-	if (problem) {
-		snprintf(why->text, sizeof(why->text), "%s", problem);
-		return all->marker.token ? -EBUSY : -EINVAL;
-	}
+	if (problem)
+		return why_fail(why, all->marker.token ? -EBUSY : -EINVAL, "%s", problem);
 	all->marker.token = token;
 	if (!all->marker.is_running)
 		request(all, GET_MARKER);

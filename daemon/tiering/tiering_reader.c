@@ -21,10 +21,9 @@ void reader_get(struct job_reader *in, const struct tier_name *name, uint64_t po
 
 void reader_on_decoded(struct tier_job *j, int err)
 {
-	if (err == -EBADMSG || err == -EPROTONOSUPPORT) {
+	if (err == -EBADMSG || err == -EPROTONOSUPPORT)
 		snprintf(j->why.text, sizeof(j->why.text), "the object %.340s %s", j->req.key,
 			 err == -EBADMSG ? "is corrupt" : "has a newer format");
-	}
 	if (err == -EBADMSG)
 		job_on_damage(j, -EIO);
 	else if (err)

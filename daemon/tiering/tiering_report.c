@@ -206,12 +206,9 @@ static uint64_t pending_cnt(const struct tiering *all)
 {
 	uint64_t pending = 0;
 
-	LIST_FOREACH(pos, &all->checks) {
-		const struct tier_part *tp = LIST_ENTRY(pos, struct tier_part, check.link);
-
+	LIST_FOREACH_ENTRY(const struct tier_part, tp, &all->checks, check.link)
 		pending += !tp->part->is_elsewhere && !all->is_stopped &&
 			   (tp->check.is_hurried || tier_is_repairing(tp));
-	}
 	return pending;
 }
 

@@ -7,8 +7,6 @@
 #include "store/log/plog.h"
 #include "store/tier/extent.h"
 
-#include <stdlib.h>
-
 /* The partitions that one plan checks for records. */
 #define PROBES_MAX 1024U
 /* The partly used blocks of a segment's files. */

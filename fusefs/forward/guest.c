@@ -89,23 +89,17 @@ static void send_to_guest(struct guest *g, enum remote_kind kind, uint64_t seria
 
 static struct task *find_task(const struct guest *g, uint64_t serial)
 {
-	LIST_FOREACH(pos, &g->tasks) {
-		struct task *t = LIST_ENTRY(pos, struct task, link);
-
+	LIST_FOREACH_ENTRY(struct task, t, &g->tasks, link)
 		if (t->req.in.id == serial)
 			return t;
-	}
 	return NULL;
 }
 
 static struct guest_file *find_file(const struct guest *g, uint64_t fh)
 {
-	LIST_FOREACH(pos, &g->files) {
-		struct guest_file *f = LIST_ENTRY(pos, struct guest_file, link);
-
+	LIST_FOREACH_ENTRY(struct guest_file, f, &g->files, link)
 		if (f->fh == fh)
 			return f;
-	}
 	return NULL;
 }
 
@@ -126,7 +120,6 @@ static bool remember_file(struct guest *g, const struct fs_args *in, uint64_t fh
 	*f = (struct guest_file){
 		.fh = fh, .nodeid = in->node, .uid = in->who.uid, .gid = in->who.gid
 	};
-	list_init(&f->link);
 	list_put(&g->files, &f->link);
 	return true;
 }
@@ -267,9 +260,7 @@ static uint32_t choose_pid_base(const struct fs *fs, uint32_t node)
 {
 	bool is_taken[PID_RANGE_CNT] = { false };
 
-	LIST_FOREACH(pos, &fs->guests) {
-		const struct guest *g = LIST_ENTRY(pos, struct guest, link);
-
+	LIST_FOREACH_ENTRY(const struct guest, g, &fs->guests, link) {
 		if (g->node == node && g->pid_base)
 			return g->pid_base;
 		is_taken[g->pid_base / SESSION_FOREIGN] = true;
@@ -572,7 +563,6 @@ static void on_request(struct guest *g, const struct id_scope *scope, const char
 	}
 	fs_req_init(&t->req, &g->transport, in);
 	t->req.message = message;
-	list_init(&t->link);
 	list_put(&g->tasks, &t->link);
 	begin(g, &t->req, scope, path);
 }
@@ -581,9 +571,7 @@ static void on_request(struct guest *g, const struct id_scope *scope, const char
 static struct guest *find_guest(struct fs *fs, uint32_t node, const struct remote_head *head,
 				uint64_t *ret_newest)
 {
-	LIST_FOREACH(pos, &fs->guests) {
-		struct guest *g = LIST_ENTRY(pos, struct guest, link);
-
+	LIST_FOREACH_ENTRY(struct guest, g, &fs->guests, link) {
 		if (g->node != node || g->is_ending ||
 		    (g->session ^ head->session) & REMOTE_ROLE_MASK)
 			continue;

@@ -22,10 +22,7 @@ void guest_host(const struct fs *fs, uint32_t node, char ret[GUEST_HOST_LEN])
 {
 	if (node || gethostname(ret, GUEST_HOST_LEN))
 		*ret = '\0';
-	LIST_FOREACH(pos, &fs->guests) {
-		const struct guest *g = LIST_ENTRY(pos, struct guest, link);
-
+	LIST_FOREACH_ENTRY(const struct guest, g, &fs->guests, link)
 		if (node && g->node == node && *g->host)
 			memcpy(ret, g->host, GUEST_HOST_LEN);
-	}
 }

@@ -11,7 +11,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* An unanswered request is resent after this long, in case it was lost. */
@@ -54,8 +53,7 @@ struct fs_who remote_who(const struct fs_req *req)
 
 static void set_due(struct remote *r, struct remote_req *a)
 {
-	if (list_is_empty(&a->due))
-		list_put(&r->due, &a->due);
+	list_set(&r->due, &a->due, true);
 }
 
 static void on_interrupt(struct fs_req *req, void *data)
@@ -63,9 +61,7 @@ static void on_interrupt(struct fs_req *req, void *data)
 	struct remote *r = data;
 
 	/* Defer the work to the next step, because this may be called from remote_ask(). */
-	LIST_FOREACH(pos, &r->requests) {
-		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
-
+	LIST_FOREACH_ENTRY(struct remote_req, a, &r->requests, link) {
 		if (a->req != req)
 			continue;
 		a->is_interrupted = true;
@@ -158,9 +154,8 @@ static void send_request(struct remote *r, struct remote_req *a)
 		.oldest = LIST_ENTRY(r->requests.next, struct remote_req, link)->serial,
 		.kind = r->is_known ? REMOTE_REQUEST : REMOTE_FIRST
 	};
-	struct buf b;
+	struct buf b = { 0 };
 
-	buf_init(&b);
 	put_message(a, &b);
 	/* The request was waiting on the coordinator, so its timeout restarts. */
 	if (a->sent_ms)
@@ -216,9 +211,7 @@ static bool can_send(struct remote *r, const struct remote_req *a)
 static void file_is_open(struct remote *r, struct remote_file *f)
 {
 	f->is_opening = false;
-	LIST_FOREACH(pos, &r->requests) {
-		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
-
+	LIST_FOREACH_ENTRY(struct remote_req, a, &r->requests, link) {
 		// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed request leaves the list.
 		if ((a->f == f || r->has_absent || r->is_resuming) && !a->sent_ms)
 			set_due(r, a);
@@ -236,9 +229,7 @@ void remote_begin_session(struct remote *r, uint32_t node)
 	r->session = (number & ~REMOTE_ROLE_MASK) | (r->session & REMOTE_ROLE_MASK);
 	r->is_known = false;
 	r->has_absent = true;
-	LIST_FOREACH(pos, &r->files) {
-		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
-
+	LIST_FOREACH_ENTRY(struct remote_file, f, &r->files, link) {
 		if (f->is_begun)
 			f->base = 0;
 		f->is_begun = false;
@@ -395,11 +386,8 @@ static void step(struct remote *r)
 {
 	struct list now;
 
-	if (list_is_empty(&r->due))
-		return;
-	now = r->due;
-	now.next->prev = now.prev->next = &now;
-	list_init(&r->due);
+	list_init(&now);
+	list_put_all(&now, &r->due);
 	while (!list_is_empty(&now)) {
 		struct remote_req *a = LIST_ENTRY(now.next, struct remote_req, due);
 
@@ -588,19 +576,15 @@ static void remark(struct remote *r, const struct remote_req *a, int err, const 
 
 static struct remote_req *find(const struct remote *r, uint64_t serial)
 {
-	LIST_FOREACH(pos, &r->requests) {
-		struct remote_req *a = LIST_ENTRY(pos, struct remote_req, link);
-
+	LIST_FOREACH_ENTRY(struct remote_req, a, &r->requests, link)
 		if (a->serial == serial)
 			return a;
-	}
 	return NULL;
 }
 
 static void requeue(struct remote *r, struct remote_req *a)
 {
-	list_remove(&a->link);
-	list_put(&r->requests, &a->link);
+	list_move(&r->requests, &a->link);
 	r->serial += 2;
 	a->serial = r->serial;
 	a->since_ms = r->mono_ms;
@@ -636,14 +620,13 @@ static bool is_unsafe_repeat(const struct remote_req *a)
 static void on_answer(struct remote *r, struct remote_req *a, const void *data, size_t len)
 {
 	char sentence[512] = "";
-	struct cursor c;
 	const char *text;
 	size_t text_len;
 	struct fs_reply out = { 0 };
 	struct stat attr;
+	struct cursor c = cur_of(data, len);
 	int32_t err, note;
 
-	cur_init(&c, data, len);
 	err = (int32_t)cur_get_le32(&c);
 	note = (int32_t)cur_get_le32(&c);
 	text_len = cur_get_le16(&c);

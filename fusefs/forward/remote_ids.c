@@ -76,7 +76,6 @@ static struct known *learn(struct fs *fs, uint64_t serial)
 		return NULL;
 	k->be.serial = serial;
 	list_init(&k->be.files);
-	list_init(&k->link);
 	list_put(&fs->known, &k->link);
 	fs->known_cnt++;
 	return k;

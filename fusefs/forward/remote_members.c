@@ -8,7 +8,6 @@
 #include "fusefs/forward/remote_impl.h"
 
 #include "fusefs/groups/group.h"
-#include "shared/backend/backend_groups.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -94,12 +93,9 @@ bool remote_adopt_streams(struct fs *fs, struct fs_req *req, const struct be_gro
 	if (!r || list_is_empty(&r->files))
 		return false;
 	who = remote_who(req);
-	LIST_FOREACH(pos, &r->files) {
-		const struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
-
+	LIST_FOREACH_ENTRY(const struct remote_file, f, &r->files, link)
 		if (is_member(f) && f->h->group == g && f->who.pid == who.pid)
 			return true;
-	}
 	return false;
 }
 
@@ -126,9 +122,7 @@ bool remote_waits_for_member(struct remote *r, const struct remote_req *a)
 	if (!r->has_absent || !is_of_member(a))
 		return false;
 	r->has_absent = false;
-	LIST_FOREACH(pos, &r->files) {
-		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
-
+	LIST_FOREACH_ENTRY(struct remote_file, f, &r->files, link) {
 		if ((f->fh && !f->is_opening) || f->is_refused || !is_member(f))
 			continue;
 		r->has_absent = true;

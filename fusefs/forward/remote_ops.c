@@ -6,7 +6,6 @@
 #include "fusefs/groups/group.h"
 #include "fusefs/restart/relay.h"
 #include "fusefs/session.h"
-#include "fusefs/write/last_line.h"
 #include "shared/backend/backend_groups.h"
 #include "shared/backend/backend_topics.h"
 #include "shared/callers/caller.h"
@@ -88,8 +87,6 @@ static struct remote_file *remote_file_new(struct fs *fs, struct handle *h, uint
 	f->h = h;
 	f->flags = flags;
 	f->hash = key.hash;
-	buf_init(&f->join);
-	list_init(&f->link);
 	list_put(&r->files, &f->link);
 	r->has_absent = true;
 	return f;
@@ -181,12 +178,9 @@ struct remote_file *remote_file_of(struct fs *fs, struct fs_req *req, struct han
 void remote_take_lost(struct fs *fs)
 {
 	/* If out of memory, the file's next request hands it over. */
-	LIST_FOREACH(pos, &fs->handles) {
-		struct handle *h = LIST_ENTRY(pos, struct handle, link);
-
+	LIST_FOREACH_ENTRY(struct handle, h, &fs->handles, link)
 		if (h->has_lost_member && !h->is_guests_member)
 			remote_file_of(fs, NULL, h, 0);
-	}
 }
 
 void remote_open(struct fs *fs, struct fs_req *req, struct handle *h, int flags)

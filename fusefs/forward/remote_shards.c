@@ -109,8 +109,7 @@ void remote_file_route(struct remote_file *f)
 	if (r == f->r)
 		return;
 	f->r = r;
-	list_remove(&f->link);
-	list_put(&r->files, &f->link);
+	list_move(&r->files, &f->link);
 }
 
 static uint32_t shard_cnt(const struct fs *fs, enum remote_for what)

@@ -5,14 +5,11 @@
 #include "fusefs/forward/remote_impl.h"
 
 #include "fusefs/session.h"
-#include "fusefs/transactions/transaction_file.h"
 #include "fusefs/transactions/transaction_guard.h"
 #include "shared/backend/backend_transactions.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 /* A position in the listing of transactions/ has the shard in its bits from here on. */
 #define LISTING_SHARD_SHIFT 32
@@ -96,9 +93,7 @@ void remote_transaction_who(struct remote *r, struct remote_file *f)
 
 	if (!remote_is_of_transaction(f->h) || has_session(f))
 		return;
-	LIST_FOREACH(pos, &r->files) {
-		const struct remote_file *c = LIST_ENTRY(pos, struct remote_file, link);
-
+	LIST_FOREACH_ENTRY(const struct remote_file, c, &r->files, link) {
 		if (!has_session(c) ||
 		    strncmp(c->h->path, f->h->path, strlen(c->h->path) - len) != 0 ||
 		    !session_descends(f->who.pid, c->who.pid))
@@ -129,13 +124,10 @@ void remote_transaction_opened(struct remote_file *f, const uint8_t *extra, size
  * good. Their commits must get its answer, and not fail because of a write of the new session. */
 static void supersede_older(struct remote *r, const struct remote_file *f)
 {
-	LIST_FOREACH(pos, &r->files) {
-		const struct remote_file *c = LIST_ENTRY(pos, struct remote_file, link);
-
+	LIST_FOREACH_ENTRY(const struct remote_file, c, &r->files, link)
 		if (has_session(c) && c->session && c->session < f->session &&
 		    !strcmp(c->h->path, f->h->path))
 			c->h->is_superseded = true;
-	}
 }
 
 void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a)
@@ -160,12 +152,9 @@ void remote_transaction_wrote(struct remote_file *f, const struct remote_req *a)
 
 void remote_transactions_resume(struct remote *r)
 {
-	LIST_FOREACH(pos, &r->files) {
-		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
-
+	LIST_FOREACH_ENTRY(struct remote_file, f, &r->files, link)
 		if (has_session(f) && f->session && !f->is_opening)
 			r->is_resuming |= remote_open_there(r, f, NULL);
-	}
 }
 
 static bool is_resuming(const struct remote_file *f)
@@ -185,9 +174,7 @@ bool remote_waits_for_session(struct remote *r, const struct remote_req *a)
 	if (hash == none)
 		return false;
 	r->is_resuming = false;
-	LIST_FOREACH(pos, &r->files) {
-		const struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
-
+	LIST_FOREACH_ENTRY(const struct remote_file, f, &r->files, link) {
 		r->is_resuming |= is_resuming(f);
 		if (is_resuming(f) && f->hash == hash)
 			return true;

@@ -56,8 +56,7 @@ void remote_answer_roll_call(struct remote *r)
 	struct remote_req *a;
 	bool is_complete = true;
 
-	LIST_FOREACH(pos, &r->files) {
-		struct remote_file *f = LIST_ENTRY(pos, struct remote_file, link);
+	LIST_FOREACH_ENTRY(struct remote_file, f, &r->files, link) {
 		bool is_worker =
 			f->h->kind == NODE_STREAM && (f->join.len || f->h->group->is_queue);
 

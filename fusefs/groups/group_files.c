@@ -7,12 +7,9 @@
 #include "fusefs/groups/member.h"
 #include "fusefs/read/text.h"
 #include "lib/protocol/group_list.h"
-#include "shared/backend/backend_queues.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 bool group_is_control(enum node_kind kind)
 {

@@ -6,7 +6,6 @@
 #include "fusefs/throttle.h"
 
 #include "lib/base/hash.h"
-#include "lib/base/log.h"
 #include "replication/read/part_bytes.h"
 
 #include <errno.h>

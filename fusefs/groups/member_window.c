@@ -7,8 +7,6 @@
 #include "fusefs/read/render.h"
 #include "fusefs/throttle.h"
 
-#include "lib/base/log.h"
-
 #include <errno.h>
 #include <stdio.h>
 

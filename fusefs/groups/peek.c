@@ -49,8 +49,7 @@ struct peek {
 
 static int fail(struct be_why *why, int err, const char *text)
 {
-	snprintf(why->text, sizeof(why->text), "%s", text);
-	return err;
+	return why_fail(why, err, "%s", text);
 }
 
 static void unload(struct peek *k)

@@ -1,5 +1,4 @@
 /* A topic's file `redrive`. The coordinator of the group TOPIC.redrive serves it. */
-#include "fusefs/groups/group.h"
 #include "fusefs/read/text.h"
 #include "shared/backend/backend_groups.h"
 

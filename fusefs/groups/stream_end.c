@@ -43,10 +43,9 @@ static int check_online(const struct be_partition *p, struct be_why *why)
 {
 	if (part_state(p) == PART_ONLINE)
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "cannot read to the end, because partition %u has the state %s", p->number,
-		 part_state_name(part_state(p)));
-	return -EHOSTUNREACH;
+	return why_fail(why, -EHOSTUNREACH,
+			"cannot read to the end, because partition %u has the state %s", p->number,
+			part_state_name(part_state(p)));
 }
 
 /* Leaves *off unknown if the partition is offline or still catching up. */
@@ -179,8 +178,7 @@ void stream_rest(struct fs *fs, struct handle *h)
 {
 	h->is_resting = true;
 	be_member_waits(fs->host, h->member);
-	if (list_is_empty(&h->poll_wait.link))
-		list_put(&h->waiting, &h->poll_wait.link);
+	list_set(&h->waiting, &h->poll_wait.link, true);
 }
 
 void stream_check_rest(struct fs *fs, struct handle *h)

@@ -40,11 +40,9 @@ void worker_roaming_put_state(const struct handle *h, struct buf *out)
 /* Zeroes *ret if there is no valid state. */
 static void get_state(const struct member_opening *o, struct worker_state *ret)
 {
-	struct cursor c;
-	bool has_claim;
+	struct cursor c = cur_of(o->state, o->state_len);
+	bool has_claim = member_get_claim(&c, &ret->id, &ret->claim);
 
-	cur_init(&c, o->state, o->state_len);
-	has_claim = member_get_claim(&c, &ret->id, &ret->claim);
 	ret->text_start = cur_get_le64(&c);
 	ret->claims = cur_get_word(&c, cur_get_le32(&c));
 	ret->text = cur_get_word(&c, cur_left(&c));

@@ -71,9 +71,7 @@ void kernel_init(struct kernel *k, struct fs *fs, kernel_send_fn *send)
 /* One thread reads all messages in order, so a request that is not found has had its reply. */
 static void interrupt(struct kernel *k, uint64_t id)
 {
-	LIST_FOREACH(pos, &k->requests) {
-		struct fs_req *req = LIST_ENTRY(pos, struct fs_req, link);
-
+	LIST_FOREACH_ENTRY(struct fs_req, req, &k->requests, link) {
 		if (req->in.id == id) {
 			fs_req_interrupt(req);
 			return;

@@ -37,9 +37,7 @@ static void save_quiet_end(struct fs *fs, const struct handle *h)
 
 void key_feeds_save(struct fs *fs)
 {
-	LIST_FOREACH(pos, &fs->handles) {
-		const struct handle *h = LIST_ENTRY(pos, struct handle, link);
-
+	LIST_FOREACH_ENTRY(const struct handle, h, &fs->handles, link) {
 		if (!h->key || handle_is_gone(h))
 			continue;
 		if (h->mode == READ_PREFIX)

@@ -572,9 +572,8 @@ static int prefix_open(struct read_ctx *rc, struct fs *fs, struct handle *h, con
 
 static int prefix_restore(struct fs *fs, struct handle *h, const struct saved_file *saved)
 {
-	struct cursor c;
+	struct cursor c = cur_of(saved->bytes.data, saved->bytes.len);
 
-	cur_init(&c, saved->bytes.data, saved->bytes.len);
 	h->is_resumed = true;
 	return reader_new(fs, h) ?: key_prefix_take_state(h, &c, saved->record->frontier)
 		       ?: start_watches(fs, h);

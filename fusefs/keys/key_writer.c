@@ -590,9 +590,7 @@ bool key_writer_delays(struct fs_req *req, const struct where *where)
 	/* The values that are closed during the wait must not prolong it. */
 	const uint64_t last = req->attempts.closed_value_cnt ?: req->fs->closed_value_cnt;
 
-	LIST_FOREACH(pos, &req->fs->closed_values) {
-		struct key_writer *w = LIST_ENTRY(pos, struct key_writer, link);
-
+	LIST_FOREACH_ENTRY(struct key_writer, w, &req->fs->closed_values, link) {
 		if (w->number <= last && !req->is_at_once && is_read_by(w->h, where)) {
 			req->attempts.closed_value_cnt = last;
 			fs_redo_later(req, &w->waits);

@@ -31,10 +31,8 @@ static int open_file(struct read_ctx *rc, struct fs *fs, struct handle *h, const
 {
 	struct be_link link;
 
-	if (!be_link_by_serial(fs->host, link_serial(&h->view), &link)) {
-		snprintf(why->text, sizeof(why->text), "the link was deleted");
-		return -ENOENT;
-	}
+	if (!be_link_by_serial(fs->host, link_serial(&h->view), &link))
+		return why_fail(why, -ENOENT, "the link was deleted");
 	h->priv = calloc(1, sizeof(struct link_file));
 	if (h->can_read)
 		h->mode = READ_TEXT;

@@ -107,10 +107,8 @@ static void require_bits(struct check *k, unsigned want)
 		require(k, &t->on, t->read, MAY_READ);
 	if (want & MAY_SEARCH && t->is_dir)
 		require(k, &t->on, t->search, MAY_SEARCH);
-	if (want & MAY_SEARCH && !t->is_dir && !k->err) {
-		snprintf(k->why.text, sizeof(k->why.text), "this file is not executable");
-		k->err = -EACCES;
-	}
+	if (want & MAY_SEARCH && !t->is_dir && !k->err)
+		k->err = why_fail(&k->why, -EACCES, "this file is not executable");
 }
 
 /* Makes w the subject of the following questions. */

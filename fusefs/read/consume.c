@@ -23,7 +23,6 @@
 #include "fusefs/throttle.h"
 #include "fusefs/write/produce.h"
 
-#include "lib/base/log.h"
 #include "replication/read/part_bytes.h"
 
 #include <errno.h>

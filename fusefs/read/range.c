@@ -117,15 +117,13 @@ struct handle *range_of_request(struct fs_req *req, const struct node *n)
 
 	if (!newest || !newest->range->next)
 		return newest;
-	for (struct handle *h = newest; h; h = h->range->next) {
+	for (struct handle *h = newest; h; h = h->range->next)
 		if (req->in.fh ? h->fh == req->in.fh : h->range->tid == tid)
 			return h;
-	}
 	tgid = session_tgid(tid);
-	for (struct handle *h = newest; h; h = h->range->next) {
+	for (struct handle *h = newest; h; h = h->range->next)
 		if (session_tgid(h->range->tid) == tgid)
 			return h;
-	}
 	return newest;
 }
 
@@ -404,12 +402,9 @@ static void read_records(struct file_read *rd, size_t len)
 /* Whether an earlier read is unfinished. Reads share the walk, so they must take turns. */
 static bool is_busy(struct file_read *rd)
 {
-	LIST_FOREACH(pos, &rd->h->parked) {
-		const struct parked *p = LIST_ENTRY(pos, struct parked, link);
-
+	LIST_FOREACH_ENTRY(const struct parked, p, &rd->h->parked, link)
 		if (p->kind == PARK_DATA || p->kind == PARK_WARM)
 			return p != rd->p;
-	}
 	return false;
 }
 

@@ -52,12 +52,11 @@ int range_index_add(struct range_index *x, const struct range_mark *m, bool is_e
 static bool is_valid(const struct range_mark *m, uint32_t part_cnt, const int64_t *old_stop,
 		     const int64_t *new_stop, const int64_t *new_ts_ms)
 {
-	for (uint32_t i = 0; i < part_cnt; i++) {
+	for (uint32_t i = 0; i < part_cnt; i++)
 		if (m->next[i] > new_stop[i] ||
 		    (m->next[i] >= old_stop[i] && new_stop[i] > old_stop[i] &&
 		     new_ts_ms[i] <= m->max_ts_ms))
 			return false;
-	}
 	return true;
 }
 
@@ -102,12 +101,9 @@ static bool copy_index(const struct range_index *x, struct range_index *ret)
 
 static struct entry *find_entry(struct range_cache *c, const struct range_key *key)
 {
-	LIST_FOREACH(pos, &c->entries) {
-		struct entry *e = LIST_ENTRY(pos, struct entry, link);
-
+	LIST_FOREACH_ENTRY(struct entry, e, &c->entries, link)
 		if (e->key.start == key->start)
 			return e;
-	}
 	return NULL;
 }
 
@@ -137,14 +133,12 @@ void range_cache_put(struct range_cache *c, const struct range_key *key,
 	}
 	e->key = *key;
 	memcpy(e->stop, stop, x->part_cnt * sizeof(*stop));
-	list_init(&e->link);
 	list_put(&c->entries, &e->link);
 	c->len += e->index.marks.cap;
 	c->cnt++;
-	LIST_FOREACH_SAFE(pos, tmp, &c->entries) {
+	LIST_FOREACH_SAFE(pos, tmp, &c->entries)
 		if (c->len > RANGE_CACHE_BYTES || c->cnt > RANGE_CACHE_CNT)
 			drop_entry(c, LIST_ENTRY(pos, struct entry, link));
-	}
 }
 
 bool range_cache_get(struct range_cache *c, const struct range_key *key, struct range_index *ret,
@@ -159,8 +153,7 @@ bool range_cache_get(struct range_cache *c, const struct range_key *key, struct 
 		drop_entry(c, e);
 		return false;
 	}
-	list_remove(&e->link);
-	list_put(&c->entries, &e->link);
+	list_move(&c->entries, &e->link);
 	memcpy(ret_stop, e->stop, ret->part_cnt * sizeof(*ret_stop));
 	return copy_index(&e->index, ret);
 }

@@ -414,10 +414,9 @@ static bool has_start_moved(const struct handle *h)
 {
 	const struct range *r = h->range;
 
-	for (uint32_t i = 0; i < r->s.part_cnt; i++) {
+	for (uint32_t i = 0; i < r->s.part_cnt; i++)
 		if (r->first[i] < MIN(r->stop[i], part_view(range_part(h, i))->start))
 			return true;
-	}
 	return false;
 }
 

@@ -104,13 +104,10 @@ static bool stops_tac(struct fs_req *req, struct handle *h)
 
 static bool is_open_twice(struct fs *fs, const struct handle *h)
 {
-	LIST_FOREACH(pos, &fs->handles) {
-		const struct handle *other = LIST_ENTRY(pos, struct handle, link);
-
+	LIST_FOREACH_ENTRY(const struct handle, other, &fs->handles, link)
 		if (other != h && other->kind == NODE_STREAM && other->group == h->group &&
 		    other->reader.opener == h->reader.opener && !other->reader.has_read)
 			return true;
-	}
 	return false;
 }
 

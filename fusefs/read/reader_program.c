@@ -19,10 +19,9 @@ static enum reader_program find_program(const char *name)
 		      { "gnutac", PROGRAM_TAC },      { "cp", PROGRAM_CP },
 		      { "uu-cp", PROGRAM_CP },	      { "", PROGRAM_HIDDEN } };
 
-	for (unsigned i = 0; i < ARRAY_CNT(known); i++) {
+	for (unsigned i = 0; i < ARRAY_CNT(known); i++)
 		if (!strcmp(name, known[i].name))
 			return known[i].program;
-	}
 	return PROGRAM_OTHER;
 }
 

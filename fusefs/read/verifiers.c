@@ -19,11 +19,9 @@ static int open_file(struct read_ctx *rc, struct fs *fs, struct handle *h, const
 	struct verifiers_handle *f;
 
 	/* No ACL grants this: the verifiers allow guessing passwords offline. */
-	if (c->uid && c->uid != fs->uid) {
-		snprintf(why->text, sizeof(why->text),
-			 "only root and the broker's user can read the verifiers");
-		return -EACCES;
-	}
+	if (c->uid && c->uid != fs->uid)
+		return why_fail(why, -EACCES,
+				"only root and the broker's user can read the verifiers");
 	h->priv = f = calloc(1, sizeof(*f));
 	if (!f)
 		return -ENOMEM;

@@ -93,8 +93,7 @@ static void on_interrupt(struct fs_req *req, void *data)
 		return;
 	}
 	/* The read is freed when its pages arrive, and its handle may be closed before that. */
-	list_remove(&p->link);
-	list_put(&fs->changes, &p->link);
+	list_move(&fs->changes, &p->link);
 	if (p->h->range)
 		fs_wake_handle(fs, p->h);
 	p->h = NULL;
@@ -139,11 +138,10 @@ static int check_ends(struct read_ctx *rc, struct handle *h, struct be_why *why)
 		if (err == -EAGAIN) {
 			r = err;
 		} else if (err || !part_end_is(part, END_COMPLETE)) {
-			snprintf(
-				why->text, sizeof(why->text),
+			return why_fail(
+				why, -EHOSTUNREACH,
 				"cannot tell whether partition %u has new records; its state is %s",
 				part->number, part_state_name(state));
-			return -EHOSTUNREACH;
 		}
 	}
 	return r;
@@ -200,8 +198,7 @@ static void on_timer(struct timer *t)
 		p->flags |= READ_HAS_WAITED;
 	if (p->kind != PARK_DATA)
 		return;
-	list_remove(&p->wait.link);
-	list_put(&p->fs->again, &p->wait.link);
+	list_move(&p->fs->again, &p->wait.link);
 }
 
 /* Schedules the next attempt of a read that may have to return 0. */

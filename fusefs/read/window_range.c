@@ -45,10 +45,9 @@ bool window_is_drained(const struct handle *h)
 {
 	const struct window *w = window_of(h);
 
-	for (unsigned i = 0; h->is_range && i < w->feed_cnt; i++) {
+	for (unsigned i = 0; h->is_range && i < w->feed_cnt; i++)
 		if (w->feeds[i].next < w->feeds[i].stop)
 			return false;
-	}
 	return h->is_range && w->finding == FIND_DONE;
 }
 
@@ -74,10 +73,9 @@ int window_extend(struct read_ctx *rc, struct fs *fs, struct handle *h)
 		err = window_add_feeds(rc, h);
 	if (err)
 		return err;
-	for (unsigned i = 0; i < w->feed_cnt; i++) {
+	for (unsigned i = 0; i < w->feed_cnt; i++)
 		if (w->feeds[i].part->is_open)
 			extend_feed(h, &w->feeds[i]);
-	}
 	if (h->frontier < w->text_start + w->text.len)
 		return 0;
 	err = window_fill(rc, fs, h, STREAM_WINDOW_BYTES);

@@ -264,10 +264,9 @@ static int take(struct fs *fs, struct handle *h, const struct saved_head *head,
 		owes[k->give] = true;
 	}
 	s->half = head->half ? all[head->half - 1] : NULL;
-	for (uint32_t i = 0; i < head->give_cnt; i++) {
+	for (uint32_t i = 0; i < head->give_cnt; i++)
 		if (all[i])
 			give_unref(fs, s, all[i]);
-	}
 	s->text_start = head->text_start;
 	buf_put(&s->text, spans + head->span_cnt, head->text_len);
 	s->half_off = head->half_off;

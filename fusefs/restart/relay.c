@@ -112,10 +112,9 @@ int relay_begin(struct relay *r)
 	if (!r->free || !r->answered)
 		return -ENOMEM;
 	/* Hand out low slots first, so that few pages are touched. */
-	for (uint32_t i = PARKED_CNT_MAX; i-- > 0;) {
+	for (uint32_t i = PARKED_CNT_MAX; i-- > 0;)
 		if (i >= r->m->parked_top || !r->m->parked[i].unique)
 			r->free[r->free_cnt++] = i;
-	}
 	r->since_ms = INT64_MAX;
 	r->place = r->handed = UINT32_MAX;
 	for (size_t at = 0; at < len; at += PAGE_LEN) {

@@ -7,7 +7,6 @@
  */
 #include "fusefs/file_memory.h"
 #include "fusefs/file_ops.h"
-#include "fusefs/forward/remote.h"
 #include "fusefs/kernel/kernel.h"
 #include "fusefs/read/render.h"
 #include "fusefs/restart/relay.h"

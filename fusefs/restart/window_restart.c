@@ -39,9 +39,8 @@ static void put_search(const struct window *w, struct buf *out)
 
 static int take_search(struct window *w, const void *data, size_t len)
 {
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 
-	cur_init(&c, data, len);
 	w->finding = cur_get_le32(&c);
 	w->find_left = (int64_t)cur_get_le64(&c);
 	for (unsigned i = 0; i < w->feed_cnt; i++) {

@@ -20,8 +20,7 @@ struct files {
 
 static void set_runnable(struct client *c)
 {
-	if (list_is_empty(&c->run_link))
-		list_put(&c->fs->socket_files->runnable, &c->run_link);
+	list_set(&c->fs->socket_files->runnable, &c->run_link, true);
 }
 
 /* ---- Operations ---- */
@@ -184,10 +183,9 @@ static bool is_pid_taken(const struct fs *fs, int32_t pid)
 {
 	if (labels_find(pid))
 		return true;
-	LIST_FOREACH(pos, &fs->socket_files->clients) {
+	LIST_FOREACH(pos, &fs->socket_files->clients)
 		if (LIST_ENTRY(pos, struct client, link)->caller.tgid == pid)
 			return true;
-	}
 	return session_pid_exists(pid);
 }
 
@@ -197,12 +195,9 @@ static int32_t choose_hidden_pid(const struct client *c)
 {
 	const struct files *all = c->fs->socket_files;
 
-	LIST_FOREACH(pos, &all->clients) {
-		const struct client *other = LIST_ENTRY(pos, struct client, link);
-
+	LIST_FOREACH_ENTRY(const struct client, other, &all->clients, link)
 		if (other->is_hidden && other->caller.tgid && other->process == c->q.process)
 			return other->caller.tgid;
-	}
 	for (uint32_t i = 0; i < SESSION_HIDDEN_CNT; i++) {
 		int32_t pid =
 			SESSION_FOREIGN - 1 - (int32_t)((c->q.process + i) % SESSION_HIDDEN_CNT);
@@ -215,13 +210,10 @@ static int32_t choose_hidden_pid(const struct client *c)
 
 static void on_last_request(const struct client *c)
 {
-	LIST_FOREACH(pos, &c->fs->socket_files->clients) {
-		struct client *other = LIST_ENTRY(pos, struct client, link);
-
+	LIST_FOREACH_ENTRY(struct client, other, &c->fs->socket_files->clients, link)
 		if (other->thin && other->thin->client_id == c->thin->client_id &&
 		    other->caller.who.uid == c->caller.who.uid)
 			other->thin->is_exiting = true;
-	}
 }
 
 static void begin_queued(struct client *c)

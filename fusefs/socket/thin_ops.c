@@ -33,10 +33,9 @@ int thin_refuse(struct client *c, int err, const char *message)
 /* With another ID, this process would pass the guard against `rm -r`. */
 static bool is_remover(const struct fs *fs, int32_t pid)
 {
-	for (unsigned i = 0; i < REMOVER_CNT; i++) {
+	for (unsigned i = 0; i < REMOVER_CNT; i++)
 		if (fs->removers[i].tgid == pid)
 			return true;
-	}
 	return false;
 }
 

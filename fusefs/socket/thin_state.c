@@ -29,8 +29,6 @@
 #include "shared/backend/backend_access.h"
 #include "shared/backend/backend_producers.h"
 
-#include <stdio.h>
-
 #define VERSION 1
 #define ID_LEN sizeof(((struct be_topic *)0)->id)
 #define HEADER_LEN (2 + ID_LEN)

@@ -31,8 +31,7 @@
 
 static void schedule(struct tm_channel *ch, struct list *when)
 {
-	list_remove(&ch->due_link);
-	list_put(when, &ch->due_link);
+	list_move(when, &ch->due_link);
 }
 
 static void set_due(struct tm_channel *ch)
@@ -383,12 +382,9 @@ static void postpone_reads(struct tm_channel *ch)
 	struct list reads;
 
 	list_init(&reads);
-	LIST_FOREACH_SAFE(pos, tmp, &ch->calls) {
-		if (is_blocking_read(LIST_ENTRY(pos, struct tm_call, link))) {
-			list_remove(pos);
-			list_put(&reads, pos);
-		}
-	}
+	LIST_FOREACH_SAFE(pos, tmp, &ch->calls)
+		if (is_blocking_read(LIST_ENTRY(pos, struct tm_call, link)))
+			list_move(&reads, pos);
 	list_put_all(&ch->calls, &reads);
 }
 
@@ -520,10 +516,9 @@ static bool awaits_member(const struct tm_call *c)
 
 	if (own && own->roaming.is_held)
 		return false;
-	LIST_FOREACH(pos, &c->m->resuming) {
+	LIST_FOREACH(pos, &c->m->resuming)
 		if (concerns_group(c->path, LIST_ENTRY(pos, struct tm_channel, resume_link)->file))
 			return true;
-	}
 	return false;
 }
 
@@ -568,10 +563,9 @@ static bool is_in_the_way(const struct tm_call *c)
 {
 	if (!is_blocking_read(c))
 		return false;
-	LIST_FOREACH(pos, &c->channel->calls) {
+	LIST_FOREACH(pos, &c->channel->calls)
 		if (!is_blocking_read(LIST_ENTRY(pos, struct tm_call, link)))
 			return true;
-	}
 	return false;
 }
 
@@ -751,8 +745,7 @@ static void put_channel(struct tm_channel *ch)
 	if (!ch->is_welcomed || (!ch->is_idle && m->idle_cnt == IDLE_MAX)) {
 		free_channel(ch);
 	} else if (!ch->is_idle) {
-		list_remove(&ch->link);
-		list_put(&m->idle, &ch->link);
+		list_move(&m->idle, &ch->link);
 		ch->is_idle = true;
 		ch->dial_ms = 0;
 		m->idle_cnt++;

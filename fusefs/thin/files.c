@@ -439,10 +439,9 @@ void tm_files_release(struct thin_mount *m)
 {
 	struct tm_file *f;
 
-	for (uint32_t i = 0; (f = slots_from(&m->files, &i)); i++) {
+	for (uint32_t i = 0; (f = slots_from(&m->files, &i)); i++)
 		if (f->node)
 			release(m, f);
-	}
 }
 
 static void on_session_ended(struct tm_call *c, const struct thin_response *a)

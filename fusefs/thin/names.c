@@ -97,9 +97,7 @@ static struct tm_file *open_file(fuse_req_t req, const struct tm_node *n,
 {
 	struct tm_file *found = NULL;
 
-	LIST_FOREACH(pos, &n->files) {
-		struct tm_file *f = LIST_ENTRY(pos, struct tm_file, link);
-
+	LIST_FOREACH_ENTRY(struct tm_file, f, &n->files, link) {
 		if (tm_file_is_over(f) || (fi && fi->fh != f->fh))
 			continue;
 		if (!found ||
@@ -144,12 +142,11 @@ static const struct tm_file *unopened_range(const struct tm_call *c)
 
 	if (c->q.base.op != FILES_STAT || !c->m->loss_cnt)
 		return NULL;
-	for (uint32_t i = 0; (f = slots_from(&c->m->files, &i)); i++) {
+	for (uint32_t i = 0; (f = slots_from(&c->m->files, &i)); i++)
 		if (f->node && f->needs_size && f->recovery == THIN_RESUME &&
 		    f->channel->must_reopen && f->opener.base.process == c->q.base.process &&
 		    !strcmp(f->path, c->path))
 			return f;
-	}
 	return NULL;
 }
 

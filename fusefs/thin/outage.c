@@ -57,12 +57,11 @@ static bool has_reader_at(const struct tm_call *c)
 {
 	const struct tm_file *f;
 
-	for (uint32_t i = 0; (f = slots_from(&c->m->files, &i)); i++) {
+	for (uint32_t i = 0; (f = slots_from(&c->m->files, &i)); i++)
 		if (f->node && !f->can_write && leads_to(c->path, f->path) &&
 		    session_is_thread_of(fuse_req_ctx(c->req)->pid,
 					 (int32_t)f->opener.base.process))
 			return true;
-	}
 	return false;
 }
 

@@ -23,10 +23,9 @@
 
 static bool has_command(const struct buf *b, size_t len)
 {
-	for (size_t i = 0; i < len; i++) {
+	for (size_t i = 0; i < len; i++)
 		if (b->data[i] > ' ')
 			return true;
-	}
 	return false;
 }
 

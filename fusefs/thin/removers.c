@@ -10,10 +10,9 @@
 
 static struct tm_remover *find(struct thin_mount *m, int32_t process)
 {
-	for (struct tm_remover *r = m->removers; r < m->removers + TM_REMOVER_CNT; r++) {
+	for (struct tm_remover *r = m->removers; r < m->removers + TM_REMOVER_CNT; r++)
 		if (r->process == process && r->until_ms > m->now_ms)
 			return r;
-	}
 	return NULL;
 }
 

@@ -24,10 +24,9 @@ static size_t writer_cnt(const struct tm_file *f)
 
 static struct writer *find(const struct tm_file *f, uint64_t owner)
 {
-	for (size_t i = 0; i < writer_cnt(f); i++) {
+	for (size_t i = 0; i < writer_cnt(f); i++)
 		if (writers(f)[i].owner == owner)
 			return &writers(f)[i];
-	}
 	return NULL;
 }
 

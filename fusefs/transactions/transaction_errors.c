@@ -37,12 +37,9 @@ void transaction_guard_lose(struct fs *fs, const struct handle *h, int err)
 {
 	if (!adds_to_transaction(h))
 		return;
-	LIST_FOREACH(pos, &fs->handles) {
-		struct handle *control = LIST_ENTRY(pos, struct handle, link);
-
+	LIST_FOREACH_ENTRY(struct handle, control, &fs->handles, link)
 		if (!control->rejected && transaction_guard_covers(h, control))
 			control->rejected = err;
-	}
 }
 
 void transaction_guard_reject(struct fs *fs, const struct handle *h, int err)
@@ -75,9 +72,7 @@ void transaction_guard_fail_open(const struct fs_req *req, int err)
 	    !w.transaction || !is_open_to_write(req, w.kind))
 		return;
 	id = (struct word){ w.transaction->name, strcspn(w.transaction->name, "@") };
-	LIST_FOREACH(pos, &req->fs->handles) {
-		struct handle *control = LIST_ENTRY(pos, struct handle, link);
-
+	LIST_FOREACH_ENTRY(struct handle, control, &req->fs->handles, link) {
 		/* Another user must not be able to fail the transaction. */
 		if (transaction_file_is_owner(control) && control->uid == req->caller.uid &&
 		    !control->rejected && !word_compare(id, id_of(control)))

@@ -195,17 +195,14 @@ static int parse(const char *data, size_t len, enum command *ret, int64_t *ret_t
 		*ret_timeout_ms = ms;
 		return 0;
 	}
-	snprintf(why->text, sizeof(why->text),
-		 "expected one command per write: begin [timeout.ms=N], commit or abort");
-	return -EINVAL;
+	return why_fail(why, -EINVAL,
+			"expected one command per write: begin [timeout.ms=N], commit or abort");
 }
 
 /* Discards incomplete lines, so that they do not leak into the next transaction. */
 static void drop_tails(struct be_transaction *t)
 {
-	LIST_FOREACH(pos, &t->files) {
-		struct handle *h = LIST_ENTRY(pos, struct handle, of_transaction);
-
+	LIST_FOREACH_ENTRY(struct handle, h, &t->files, of_transaction) {
 		if (!h->ops->produces)
 			continue;
 		produce_clear_tail(producer_of(h));
@@ -218,8 +215,7 @@ static void drop_tails(struct be_transaction *t)
  * after the commit. An incomplete batch is rejected. */
 static int end_tails(struct fs *fs, struct be_transaction *t, struct be_why *why)
 {
-	LIST_FOREACH(pos, &t->files) {
-		struct handle *h = LIST_ENTRY(pos, struct handle, of_transaction);
+	LIST_FOREACH_ENTRY(struct handle, h, &t->files, of_transaction) {
 		int r;
 
 		if (!h->ops->produces)
@@ -335,12 +331,11 @@ static void command(struct fs *fs, struct fs_req *req, struct handle *h,
 
 	fs_caller(req, &caller);
 	caller.tgid = handle_tgid(h, caller.pid);
-	if (!r && what != COMMAND_ABORT && !transaction_file_is_owner(h)) {
-		snprintf(why.text, sizeof(why.text),
-			 "write this command to the read-write file descriptor that started the "
-			 "session");
-		r = -EPERM;
-	}
+	if (!r && what != COMMAND_ABORT && !transaction_file_is_owner(h))
+		r = why_fail(
+			&why, -EPERM,
+			"write this command to the read-write file descriptor that started the "
+			"session");
 	if (r) {
 		reply(req, h, wr->len, r, &why);
 		return;

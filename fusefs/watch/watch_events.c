@@ -128,10 +128,9 @@ static void put_key(struct watches *all, struct watch *w)
 	const struct watch_target *target = &w->entry->target;
 
 	if (target->partition == WATCH_DIRECTORY) {
-		for (uint32_t bits = w->key->read_suffixes | 1U, i = 0; bits; bits >>= 1, i++) {
+		for (uint32_t bits = w->key->read_suffixes | 1U, i = 0; bits; bits >>= 1, i++)
 			if (bits & 1)
 				put_key_name(all, w, WATCH_ALL, i);
-		}
 		put_key_name(all, w, WATCH_VALUE, 0);
 	} else {
 		buf_put(&all->events, target, sizeof(*target));
@@ -142,8 +141,7 @@ static void put_key(struct watches *all, struct watch *w)
 
 static void put_files(struct watches *all, struct watched_topic *wt)
 {
-	LIST_FOREACH(pos, &wt->watches) {
-		struct watch *w = LIST_ENTRY(pos, struct watch, of_topic);
+	LIST_FOREACH_ENTRY(struct watch, w, &wt->watches, of_topic) {
 		const struct watch_entry *e = w->entry;
 
 		if (w->key && w->has_news)
@@ -163,14 +161,11 @@ static void put_files(struct watches *all, struct watched_topic *wt)
 /* A program such as uutils' tail reads `0.json`, and waits for that name in the directory. */
 static void put_open_names(struct watches *all)
 {
-	LIST_FOREACH(pos, &all->fs->handles) {
-		const struct handle *h = LIST_ENTRY(pos, struct handle, link);
-
+	LIST_FOREACH_ENTRY(const struct handle, h, &all->fs->handles, link)
 		if (h->kind == NODE_DATA && h->topic && !h->key && !h->can_write &&
 		    !h->view.has_at && has_directory_watch(all, h->topic->serial))
 			put_name(all, watch_find_topic(all, h->topic->serial),
 				 watch_partition_of(&h->view), watch_suffix_of(&h->view, h->name));
-	}
 }
 
 static void put_listed_names(struct watches *all, struct watched_topic *wt)
@@ -193,8 +188,7 @@ static void collect(struct watches *all)
 
 	buf_reset(&all->events);
 	all->event_pos = 0;
-	LIST_FOREACH(pos, &all->due) {
-		struct watched_topic *wt = LIST_ENTRY(pos, struct watched_topic, due);
+	LIST_FOREACH_ENTRY(struct watched_topic, wt, &all->due, due) {
 		const struct be_topic *t = watch_live_topic(all, wt->serial);
 
 		if (t && grow(wt, t->part_cnt))

@@ -18,12 +18,9 @@
 
 struct watch *watch_find(struct watches *all, uint64_t nodeid)
 {
-	LIST_FOREACH(pos, &all->by_node[nodeid % WATCH_BUCKET_CNT]) {
-		struct watch *w = LIST_ENTRY(pos, struct watch, link);
-
+	LIST_FOREACH_ENTRY(struct watch, w, &all->by_node[nodeid % WATCH_BUCKET_CNT], link)
 		if (w->entry->target.nodeid == nodeid)
 			return w;
-	}
 	return NULL;
 }
 
@@ -115,8 +112,7 @@ static bool attach(struct watches *all, struct watch *w, const struct watch_targ
 	}
 	key_dir_ref(&all->fs->keys, w->key);
 	w->topic->plain_cnt += !w->key;
-	list_remove(&w->link);
-	list_put(&all->by_node[target->nodeid % WATCH_BUCKET_CNT], &w->link);
+	list_move(&all->by_node[target->nodeid % WATCH_BUCKET_CNT], &w->link);
 	list_put(&w->topic->watches, &w->of_topic);
 	all->stats.watch_cnt++;
 	w->renew_ms = timers->now_ms + (all->fs->remote ? FIRST_VIEW_MS : RENEW_MS);
@@ -133,8 +129,7 @@ static void detach(struct watches *all, struct watch *w)
 	wt->plain_cnt -= !w->key;
 	w->topic = NULL;
 	list_remove(&w->of_topic);
-	list_remove(&w->link);
-	list_put(&all->unused, &w->link);
+	list_move(&all->unused, &w->link);
 	if (!--all->stats.watch_cnt)
 		timer_cancel(&all->renew_timer);
 	if (!list_is_empty(&wt->watches))

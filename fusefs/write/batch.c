@@ -16,7 +16,6 @@
 #include "lib/base/sequence.h"
 #include "lib/base/word.h"
 #include "lib/record/json.h"
-#include "lib/record/json_time.h"
 #include "lib/record/record_wire.h"
 #include "replication/keys/part_key_home.h"
 
@@ -28,7 +27,7 @@
 struct batch_of {
 	struct record *recs;
 	uint32_t *parts; /* the partition of each record */
-	uint32_t cnt, cap;
+	uint32_t cnt;
 	struct be_numbered number; /* of the first record */
 	struct buf arena;
 	struct json_record *jsons;
@@ -45,7 +44,7 @@ static void batch_fini(struct batch_of *b)
 static int batch_init(struct batch_of *b, uint32_t cnt, bool json)
 {
 	PRE(cnt <= BATCH_RECORD_CNT_MAX);
-	*b = (struct batch_of){ .cap = cnt, .number.producer = -1 };
+	*b = (struct batch_of){ .number.producer = -1 };
 	b->recs = calloc(cnt, sizeof(*b->recs));
 	b->parts = calloc(cnt, sizeof(*b->parts));
 	b->jsons = json ? calloc(cnt, sizeof(*b->jsons)) : NULL;
@@ -90,12 +89,11 @@ static int set_key(const struct handle *h, struct record *r, struct be_why *why)
 	if (!key)
 		return 0;
 	if (r->key_len != RECORD_NULL &&
-	    (r->key_len != key->len || (key->len && memcmp(r->key, key->data, key->len) != 0))) {
-		snprintf(why->text, sizeof(why->text),
-			 "the record's key is not this directory's: omit it, or write to the "
-			 "topic's all.json");
-		return -EINVAL;
-	}
+	    (r->key_len != key->len || (key->len && memcmp(r->key, key->data, key->len) != 0)))
+		return why_fail(
+			why, -EINVAL,
+			"the record's key is not this directory's: omit it, or write to the "
+			"topic's all.json");
 	r->key = key->data;
 	r->key_len = (uint32_t)key->len;
 	return 0;
@@ -116,17 +114,13 @@ static int place_json(struct fs *fs, struct handle *h, const struct buf *arena,
 		return err;
 	if (r->key_len == RECORD_NULL && produce_check_keyless(h->topic, why))
 		return -EINVAL;
-	if (is_placed && h->part && j->partition != h->part->number) {
-		snprintf(why->text, sizeof(why->text),
-			 "partition %u does not match this file's partition (%u)", j->partition,
-			 h->part->number);
-		return -EINVAL;
-	}
-	if (is_placed && j->partition >= t->part_cnt) {
-		snprintf(why->text, sizeof(why->text), "no partition %u: the topic has %u",
-			 j->partition, t->part_cnt);
-		return -EINVAL;
-	}
+	if (is_placed && h->part && j->partition != h->part->number)
+		return why_fail(why, -EINVAL,
+				"partition %u does not match this file's partition (%u)",
+				j->partition, h->part->number);
+	if (is_placed && j->partition >= t->part_cnt)
+		return why_fail(why, -EINVAL, "no partition %u: the topic has %u", j->partition,
+				t->part_cnt);
 	if (h->part)
 		*ret_part = h->part->number;
 	else if (is_placed)
@@ -146,13 +140,12 @@ int batch_check_json(struct fs *fs, struct handle *h, const char *line, size_t l
 {
 	struct json_record j;
 	struct record rec;
-	struct buf arena;
+	struct buf arena = { 0 };
 	uint32_t part;
 	int r;
 
 	if (json_is_blank(line, len))
 		return 0;
-	buf_init(&arena);
 	r = json_line_get(fs, h, line, len, &arena, &j, why);
 	if (!r)
 		r = place_json(fs, h, &arena, &j, &rec, &part, why);
@@ -162,11 +155,10 @@ int batch_check_json(struct fs *fs, struct handle *h, const char *line, size_t l
 
 static int reject_large_write(uint64_t max, struct be_why *why)
 {
-	snprintf(why->text, sizeof(why->text),
-		 "the records of this write would take more than %llu MiB, with their keys, "
-		 "headers and default values; use smaller writes",
-		 (unsigned long long)(max / MIB));
-	return -EMSGSIZE;
+	return why_fail(why, -EMSGSIZE,
+			"the records of this write would take more than %llu MiB, with their keys, "
+			"headers and default values; use smaller writes",
+			(unsigned long long)(max / MIB));
 }
 
 /* Blank lines are skipped. */
@@ -273,9 +265,8 @@ static int check_batch(struct fs *fs, struct handle *h, const struct batch_of *b
 		!h->transaction && (b->number.is_once || (fs->relay && fs->relay->again_cnt));
 
 	for (uint32_t i = 0; !r && i < b->cnt; i++) {
-		struct be_partition *p;
+		struct be_partition *p = produce_open_part(fs, h, b->parts[i], why, &r);
 
-		p = produce_open_part(fs, h, b->parts[i], why, &r);
 		if (p && (!i || b->parts[i] != b->parts[i - 1]) && !is_retry)
 			r = part_check(p, why);
 	}
@@ -419,19 +410,17 @@ int batch_check_delay(const struct handle *h, int64_t *ret_ms, struct be_why *wh
 	int64_t limit_ms = h->topic->retention_ms;
 	int r = duration_parse(h->name, ret_ms);
 
-	if (r) {
-		snprintf(why->text, sizeof(why->text), "%s",
-			 r == -ERANGE ? "the delay is longer than 100 years"
-				      : "invalid delay; expected " DURATION_FORM);
-		return r;
-	}
+	if (r)
+		return why_fail(why, r, "%s",
+				r == -ERANGE ? "the delay is longer than 100 years"
+					     : "invalid delay; expected " DURATION_FORM);
 	if (limit_ms < 0 || *ret_ms <= limit_ms)
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "the delay is longer than retention.ms (%lld), so the record would be deleted "
-		 "before it is due",
-		 (long long)limit_ms);
-	return -ERANGE;
+	return why_fail(
+		why, -ERANGE,
+		"the delay is longer than retention.ms (%lld), so the record would be deleted "
+		"before it is due",
+		(long long)limit_ms);
 }
 
 /* Appends the lines written to after/DURATION, each as a record with the header deliver-at. */
@@ -474,11 +463,9 @@ int batch_append_msg(struct fs *fs, struct handle *h, const char *data, size_t l
 	struct be_partition *p;
 	int r;
 
-	if (len > ATOMIC_WRITE_MAX || len > h->topic->max_message_bytes) {
-		snprintf(why->text, sizeof(why->text), "a record of %zu bytes is larger than %u",
-			 len, MIN(ATOMIC_WRITE_MAX, h->topic->max_message_bytes));
-		return -EMSGSIZE;
-	}
+	if (len > ATOMIC_WRITE_MAX || len > h->topic->max_message_bytes)
+		return why_fail(why, -EMSGSIZE, "a record of %zu bytes is larger than %u", len,
+				MIN(ATOMIC_WRITE_MAX, h->topic->max_message_bytes));
 	if (h->key)
 		r = set_key(h, &rec, why)
 			    ?: batch_check_size(&rec, h->topic->max_message_bytes, why);
@@ -527,21 +514,16 @@ static int measure_wire(const struct be_topic *t, const uint8_t *data, size_t le
 		size_t max = wire_max(t, data + pos, len - pos);
 		const char *fault = "its length is wrong";
 
-		if (whole > (int64_t)max) {
-			snprintf(why->text, sizeof(why->text),
-				 "a batch of %lld bytes exceeds the limit of %zu", (long long)whole,
-				 max);
-			return -EMSGSIZE;
-		}
+		if (whole > (int64_t)max)
+			return why_fail(why, -EMSGSIZE,
+					"a batch of %lld bytes exceeds the limit of %zu",
+					(long long)whole, max);
 		if (whole >= 0 && (!whole || (size_t)whole > len - pos))
 			break;
 		if (whole > 0 && !wire_get_batch(data + pos, len - pos, &w, &fault))
 			fault = why_unsupported(&w);
-		if (fault) {
-			snprintf(why->text, sizeof(why->text), "the batch at byte %zu: %s", pos,
-				 fault);
-			return -EINVAL;
-		}
+		if (fault)
+			return why_fail(why, -EINVAL, "the batch at byte %zu: %s", pos, fault);
 		*ret_cnt += w.cnt;
 		pos += w.len;
 	}
@@ -576,10 +558,10 @@ static int check_continues(const struct handle *h, const struct batch_of *b,
 	if (next.producer == first.producer && (h->transaction || next.is_once == first.is_once) &&
 	    next.sequence == sequence_add(first.sequence, b->cnt))
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "idempotent batches in one write must have the same producer and consecutive "
-		 "sequence numbers; write them separately");
-	return -EINVAL;
+	return why_fail(
+		why, -EINVAL,
+		"idempotent batches in one write must have the same producer and consecutive "
+		"sequence numbers; write them separately");
 }
 
 /* A batch does not name its partition, so a copy would scatter its records that have no key. */
@@ -587,10 +569,10 @@ static int check_unplaced_copy(const struct be_topic *t, struct be_why *why)
 {
 	if (t->part_cnt == 1)
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "a copied record without a key would lose its order: copy all.json, or each "
-		 "N.batch to an N.batch");
-	return -EINVAL;
+	return why_fail(
+		why, -EINVAL,
+		"a copied record without a key would lose its order: copy all.json, or each "
+		"N.batch to an N.batch");
 }
 
 /* Decodes the records of one batch that measure_wire() has accepted. */
@@ -599,10 +581,9 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 {
 	/* A batch copied from a log has a leader epoch, and skips the check of the time unit. */
 	bool is_new = w->leader_epoch <= 0;
-	struct cursor c;
+	struct cursor c = cur_of(w->records, w->records_len);
 	int r = 0;
 
-	cur_init(&c, w->records, w->records_len);
 	for (uint32_t i = 0; !r && i < w->cnt; i++) {
 		struct record *rec = &b->recs[b->cnt];
 
@@ -622,8 +603,7 @@ static int decode_wire(struct fs *fs, struct handle *h, const struct wire_batch 
 	}
 	if (r != -EBADMSG && (r || !cur_left(&c)))
 		return r;
-	snprintf(why->text, sizeof(why->text), "a record of the batch is malformed");
-	return -EINVAL;
+	return why_fail(why, -EINVAL, "a record of the batch is malformed");
 }
 
 /* Appends complete batches that hold cnt records. Rejects them all if one is invalid. */
@@ -636,11 +616,9 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 	size_t headers = 0;
 	int r;
 
-	if (cnt > BATCH_RECORD_CNT_MAX) {
-		snprintf(why->text, sizeof(why->text), "%llu records are too many for one write",
-			 (unsigned long long)cnt);
-		return -EMSGSIZE;
-	}
+	if (cnt > BATCH_RECORD_CNT_MAX)
+		return why_fail(why, -EMSGSIZE, "%llu records are too many for one write",
+				(unsigned long long)cnt);
 	r = batch_init(&b, (uint32_t)cnt, false);
 	for (size_t pos = 0; !r && pos < len; pos += w.len) {
 		r = wire_get_batch(data + pos, len - pos, &w, &fault);
@@ -656,11 +634,9 @@ static int append_wire(struct fs *fs, struct handle *h, const uint8_t *data, siz
 		b.recs[i].headers = b.arena.data + headers;
 		headers += b.recs[i].headers_len;
 	}
-	if (!r && b.number.is_once && is_conditional(h)) {
-		snprintf(why->text, sizeof(why->text),
-			 "an idempotent producer's batch cannot have an expected offset");
-		r = -EINVAL;
-	}
+	if (!r && b.number.is_once && is_conditional(h))
+		r = why_fail(why, -EINVAL,
+			     "an idempotent producer's batch cannot have an expected offset");
 	if (!r)
 		r = part_check_len(b.recs, b.cnt, CLIENT_BATCH_MAX, why);
 	if (!r)

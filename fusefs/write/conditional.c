@@ -15,11 +15,11 @@
 int conditional_reject_partial(struct handle *h, const char *unit, struct be_why *why)
 {
 	producer_of(h)->tail_err = -EINVAL;
-	snprintf(why->text, sizeof(why->text),
-		 "a write at an expected offset must end with a complete %s: reopen the file, and "
-		 "write each record at once, with one call",
-		 unit);
-	return -EINVAL;
+	return why_fail(
+		why, -EINVAL,
+		"a write at an expected offset must end with a complete %s: reopen the file, and "
+		"write each record at once, with one call",
+		unit);
 }
 
 static int64_t expected_offset(const struct handle *h)
@@ -80,20 +80,19 @@ int conditional_write(struct fs *fs, struct handle *h, const char *data, size_t 
 	int r;
 
 	/* After the start of a long line has failed, bash still writes its newline. */
-	if (producer_of(h)->tail_err) {
-		snprintf(why->text, sizeof(why->text),
-			 "an earlier write ended inside a record, and this one may be its rest: "
-			 "reopen the file, and write each record with one call");
-		return -EINVAL;
-	}
+	if (producer_of(h)->tail_err)
+		return why_fail(
+			why, -EINVAL,
+			"an earlier write ended inside a record, and this one may be its rest: "
+			"reopen the file, and write each record with one call");
 	/* The first piece of a split write is also longer than this. */
 	if (len > ATOMIC_WRITE_MAX) {
 		producer_of(h)->tail_err = -EMSGSIZE;
-		snprintf(why->text, sizeof(why->text),
-			 "a write at an expected offset is limited to %u bytes, because the kernel "
-			 "splits longer writes",
-			 ATOMIC_WRITE_MAX);
-		return -EMSGSIZE;
+		return why_fail(
+			why, -EMSGSIZE,
+			"a write at an expected offset is limited to %u bytes, because the kernel "
+			"splits longer writes",
+			ATOMIC_WRITE_MAX);
 	}
 	if (h->view.format == VIEW_MSG)
 		r = batch_append_msg(fs, h, data, len, why);
@@ -104,7 +103,5 @@ int conditional_write(struct fs *fs, struct handle *h, const char *data, size_t 
 	if (r || producer_of(h)->pending_cnt)
 		return r;
 	/* Success would claim that the offset has been compared. */
-	snprintf(why->text, sizeof(why->text),
-		 "a write at an expected offset must contain a record");
-	return -EINVAL;
+	return why_fail(why, -EINVAL, "a write at an expected offset must contain a record");
 }

@@ -18,11 +18,10 @@ static void write_control(struct fs *fs, struct fs_req *req, struct handle *h,
 {
 	struct be_why why = { 0 };
 	struct be_caller c;
-	struct parked *p;
 	struct completion *token;
 	int r;
+	struct parked *p = park(fs, req, PARK_CHANGE, NULL);
 
-	p = park(fs, req, PARK_CHANGE, NULL);
 	if (!p)
 		return;
 	if (h->kind == NODE_CONTROL && be_is_unique(wr->data, wr->len)) {

@@ -163,7 +163,6 @@ static struct held_line *get_line(struct fs *fs, struct handle *h)
 		.h = h,
 		.release.fire = on_released
 	};
-	list_init(&l->link);
 	list_put(&fs->held_lines, &l->link);
 	h->interceptor = &l->interceptor;
 	return l;
@@ -639,9 +638,7 @@ bool held_line_delays(struct fs_req *req)
 {
 	struct fs *fs = req->fs;
 
-	LIST_FOREACH(pos, &fs->held_lines) {
-		const struct held_line *l = LIST_ENTRY(pos, struct held_line, link);
-
+	LIST_FOREACH_ENTRY(const struct held_line, l, &fs->held_lines, link) {
 		if (l->is_awaited && l->state.writer.uid == req->caller.uid &&
 		    can_write_pieces(req)) {
 			fs_redo_later(req, &fs->released.waits);

@@ -207,8 +207,7 @@ static void producer_file_put(struct fs *fs, const struct handle *h)
  */
 static void save_fenced(struct fs *fs, const struct be_producer *p)
 {
-	LIST_FOREACH(pos, &fs->handles) {
-		const struct handle *h = LIST_ENTRY(pos, struct handle, link);
+	LIST_FOREACH_ENTRY(const struct handle, h, &fs->handles, link) {
 		const struct producer_file *f = h->ops == &producer_file_ops ? h->priv : NULL;
 
 		if (f && f->p == p)

@@ -79,15 +79,13 @@ static size_t line_end(const struct line *l)
 static int check_line(struct fs *fs, struct handle *h, const char *data, size_t len, bool is_whole,
 		      struct be_why *why)
 {
-	if (len > produce_line_max(h)) {
-		snprintf(why->text, sizeof(why->text),
-			 "%zu bytes%s are more than max.message.bytes (%u)%s", len,
-			 is_whole ? "" : " without a newline", h->topic->max_message_bytes,
-			 produce_takes_keyed_lines(h) ? ", which includes the key"
-			 : h->kind == NODE_DELAY      ? ", which includes the header"
-						      : "");
-		return -EMSGSIZE;
-	}
+	if (len > produce_line_max(h))
+		return why_fail(why, -EMSGSIZE,
+				"%zu bytes%s are more than max.message.bytes (%u)%s", len,
+				is_whole ? "" : " without a newline", h->topic->max_message_bytes,
+				produce_takes_keyed_lines(h) ? ", which includes the key"
+				: h->kind == NODE_DELAY	     ? ", which includes the header"
+							     : "");
 	if (!is_whole)
 		return 0;
 	if (h->kind == NODE_KEY || !view_is_json(h->view.format))
@@ -99,12 +97,11 @@ static int check_line(struct fs *fs, struct handle *h, const char *data, size_t 
 static int check_first_line(struct fs *fs, struct handle *h, const struct line *l,
 			    struct be_why *why)
 {
-	struct buf whole;
+	struct buf whole = { 0 };
 	int r;
 
 	if (!producer_of(h)->tail.len)
 		return check_line(fs, h, l->data, l->len, l->is_whole, why);
-	buf_init(&whole);
 	buf_put(&whole, producer_of(h)->tail.data, producer_of(h)->tail.len);
 	buf_put(&whole, l->data, l->len);
 	r = buf_err(&whole);
@@ -279,9 +276,7 @@ static int refuse_again(struct handle *h, struct be_why *why)
 {
 	const struct refused *m = &producer_of(h)->refused;
 
-	snprintf(why->text, sizeof(why->text), "%s",
-		 m->why ? m->why : "this data was already rejected");
-	return m->err;
+	return why_fail(why, m->err, "%s", m->why ? m->why : "this data was already rejected");
 }
 
 /* Handles a retry, or a write that continues a skipped line. */
@@ -292,10 +287,9 @@ static int write_rest(struct fs *fs, struct handle *h, const char *data, size_t 
 	struct refused *m = &pr->refused;
 	uint64_t left_cnt = 0;
 	bool is_within = false;
-	struct buf out;
+	struct buf out = { 0 };
 	int r, err;
 
-	buf_init(&out);
 	r = copy_good_lines(fs, h, data, len, is_rest, reported, &out, &left_cnt, &is_within);
 	if (!r && !out.len && len <= m->all_len && m->again_cnt++ < AGAIN_MAX) {
 		buf_fini(&out);
@@ -353,11 +347,9 @@ static int continue_after_rejection(struct fs *fs, struct handle *h, const char 
 	const struct refused *m = &producer_of(h)->refused;
 	int r;
 
-	if (!producer_of(h)->appends) {
-		snprintf(why->text, sizeof(why->text), LINE_ERROR_REOPEN "%s%s", m->why ? ": " : "",
-			 m->why ?: "");
-		return m->err;
-	}
+	if (!producer_of(h)->appends)
+		return why_fail(why, m->err, LINE_ERROR_REOPEN "%s%s", m->why ? ": " : "",
+				m->why ?: "");
 	r = write_after_rejection(fs, h, data, len, why);
 	/* In a transaction, it is the commit that fails. */
 	if (!r && !h->transaction)

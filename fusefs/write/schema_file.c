@@ -454,8 +454,7 @@ static struct word text_of(const struct schema_text *t)
 
 static int refuse_length(struct be_why *why)
 {
-	snprintf(why->text, sizeof(why->text), "a schema is limited to %u bytes", SCHEMA_LEN_MAX);
-	return -EMSGSIZE;
+	return why_fail(why, -EMSGSIZE, "a schema is limited to %u bytes", SCHEMA_LEN_MAX);
 }
 
 /* Adds a write to the text. A write that is replayed after a restart replaces its first attempt. */
@@ -623,9 +622,9 @@ static int schema_file_drain(struct fs *fs, struct handle *h, struct be_why *why
 	(void)fs;
 	if (t->is_done || t->scan.kind != SCAN_PROTOBUF || t->before == t->text.len)
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "the schema is not registered: the process that wrote it has not closed the file");
-	return -EBADMSG;
+	return why_fail(
+		why, -EBADMSG,
+		"the schema is not registered: the process that wrote it has not closed the file");
 }
 
 /* ---- Queries ---- */
@@ -674,9 +673,9 @@ static int run_query(struct fs *fs, struct fs_req *req, struct word text, struct
 	if (!fields || (!word_is(verb, "lookup") && !word_is(verb, "check")) ||
 	    !parse_query((struct word){ fields, (size_t)(end - fields) }, subject, &sent,
 			 &with_deleted)) {
-		snprintf(why->text, sizeof(why->text),
-			 "the first line must be `lookup` or `check`, with subject= and format=");
-		return -EINVAL;
+		return why_fail(
+			why, -EINVAL,
+			"the first line must be `lookup` or `check`, with subject= and format=");
 	}
 	text = (struct word){ end + 1, text.len - (size_t)(end + 1 - text.text) };
 	schema_scan_step(&scan, text, sent.format);
@@ -723,10 +722,8 @@ static int schema_file_open(struct read_ctx *rc, struct fs *fs, struct handle *h
 {
 	struct version_name v;
 
-	if (h->can_write && parse_version(split(h->name, &v), &v) && is_view(v.format)) {
-		snprintf(why->text, sizeof(why->text), "this file is read only");
-		return -EPERM;
-	}
+	if (h->can_write && parse_version(split(h->name, &v), &v) && is_view(v.format))
+		return why_fail(why, -EPERM, "this file is read only");
 	h->priv = calloc(1, sizeof(struct schema_file));
 	return h->priv ? text_open(rc, fs, h, w, c, why) : -ENOMEM;
 }

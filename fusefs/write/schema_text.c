@@ -140,23 +140,19 @@ static int take_header_line(struct word line, struct be_reference room[SCHEMA_DI
 			(struct word){ line.text + strlen(CONTRACT), line.len - strlen(CONTRACT) };
 		if (sent->contract.len && !is_second)
 			return 0;
-		snprintf(why->text, sizeof(why->text), "expected one line `contract JSON`");
-		return -EBADMSG;
+		return why_fail(why, -EBADMSG, "expected one line `contract JSON`");
 	}
 	if (starts_with(line, 0, REFERENCE) != MATCH_YES)
 		return 0;
-	if (sent->reference_cnt == SCHEMA_DIRECT_MAX) {
-		snprintf(why->text, sizeof(why->text), "a schema is limited to %u references",
-			 SCHEMA_DIRECT_MAX);
-		return -EBADMSG;
-	}
+	if (sent->reference_cnt == SCHEMA_DIRECT_MAX)
+		return why_fail(why, -EBADMSG, "a schema is limited to %u references",
+				SCHEMA_DIRECT_MAX);
 	line = (struct word){ line.text + strlen(REFERENCE), line.len - strlen(REFERENCE) };
 	if (parse_reference(line, &room[sent->reference_cnt++]))
 		return 0;
-	snprintf(why->text, sizeof(why->text),
-		 "reference %u: expected `reference subject=SUBJECT version=N name=NAME`",
-		 sent->reference_cnt);
-	return -EBADMSG;
+	return why_fail(why, -EBADMSG,
+			"reference %u: expected `reference subject=SUBJECT version=N name=NAME`",
+			sent->reference_cnt);
 }
 
 int schema_scan_split(const struct schema_scan *s, struct word text,

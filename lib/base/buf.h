@@ -74,6 +74,11 @@ struct cursor {
 	int err; /* 0 or -EBADMSG, sticky */
 };
 
+static inline struct cursor cur_of(const void *data, size_t len)
+{
+	return (struct cursor){ .data = data, .len = len };
+}
+
 void cur_init(struct cursor *c, const void *data, size_t len);
 /* Bytes not read yet; 0 after an error. */
 size_t cur_left(const struct cursor *c);

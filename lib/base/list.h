@@ -37,6 +37,13 @@ static inline void list_remove(struct list *node)
 	list_init(node);
 }
 
+/* Moves node from the list that it is in, if any, to the end of head's list. */
+static inline void list_move(struct list *head, struct list *node)
+{
+	list_remove(node);
+	list_put(head, node);
+}
+
 /* Adds the node to the list or removes it. A node that is in the list keeps its place. */
 static inline void list_set(struct list *head, struct list *node, bool is_in)
 {
@@ -65,5 +72,19 @@ static inline void list_put_all(struct list *head, struct list *from)
 #define LIST_FOREACH_SAFE(pos, tmp, head)                                                          \
 	for (struct list *pos = (head)->next, *tmp = pos->next; pos != (head);                     \
 	     pos = tmp, tmp = pos->next)
+
+/* The entry after `node`, or NULL at the end. Each entry has its node at byte `node_pos`. */
+static inline void *list_entry_after(const struct list *head, const struct list *node,
+				     size_t node_pos)
+{
+	return node->next == head ? NULL : (char *)node->next - node_pos;
+}
+
+/* Declares `type *entry` and visits each entry. The body must not remove the current one. */
+// NOLINTBEGIN(bugprone-macro-parentheses): `entry` is declared here.
+#define LIST_FOREACH_ENTRY(type, entry, head, member)                                              \
+	for (type *entry = list_entry_after(head, head, offsetof(type, member)); entry;            \
+	     entry = list_entry_after(head, &entry->member, offsetof(type, member)))
+// NOLINTEND(bugprone-macro-parentheses)
 
 #endif

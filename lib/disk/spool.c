@@ -199,7 +199,6 @@ static struct run *start_run(struct spool *s, const struct spool_append *a, int6
 	*run = (struct run){
 		.fd = a->fd, .place = put_entry(s, &e, &dir, 1), .pos = a->pos, .since_ms = now_ms
 	};
-	list_init(&run->link);
 	list_put(&s->runs, &run->link);
 	s->by_fd[a->fd] = run;
 	return run;

@@ -94,12 +94,11 @@ void frame_get_checked(const void *data, struct frame *ret)
 
 int frame_decode(const void *data, size_t len, struct frame *ret)
 {
-	struct cursor c;
 	uint32_t kind, body;
 	const uint8_t *p;
+	struct cursor c = cur_of(data, len);
 	uint64_t hash;
 
-	cur_init(&c, data, len);
 	kind = cur_get_le32(&c);
 	if (!c.err && !is_kind(kind))
 		return -EPROTO;
@@ -119,10 +118,9 @@ int frame_decode(const void *data, size_t len, struct frame *ret)
 int frame_decode_greeting(const struct frame *f, struct greeting *ret)
 {
 	struct greeting g = { 0 };
-	struct cursor c;
 	const void *directory_id, *cluster_id;
+	struct cursor c = cur_of(f->data, f->len);
 
-	cur_init(&c, f->data, f->len);
 	g.self.version = cur_get_le16(&c);
 	g.self.older = cur_get_le16(&c);
 	if (c.err || (f->kind != FRAME_HELLO && f->kind != FRAME_WELCOME) ||

@@ -116,12 +116,9 @@ int resolver_fd(const struct resolver *r)
 
 static struct lookup *find_lookup(const struct resolver *r, const struct address_name *name)
 {
-	LIST_FOREACH(pos, &r->in_flight) {
-		struct lookup *l = LIST_ENTRY(pos, struct lookup, link);
-
+	LIST_FOREACH_ENTRY(struct lookup, l, &r->in_flight, link)
 		if (address_name_is_equal(&l->name, name))
 			return l;
-	}
 	return NULL;
 }
 

@@ -39,12 +39,9 @@ static struct tcp *tcp_of(struct net *n)
 
 struct peer *tcp_find_peer(const struct tcp *t, uint32_t node)
 {
-	LIST_FOREACH(pos, &t->peers) {
-		struct peer *p = LIST_ENTRY(pos, struct peer, link);
-
+	LIST_FOREACH_ENTRY(struct peer, p, &t->peers, link)
 		if (p->node == node)
 			return p;
-	}
 	return NULL;
 }
 
@@ -179,9 +176,8 @@ static void tcp_flush(struct net *n)
 
 	LIST_FOREACH_SAFE(pos, tmp, &t->sending) {
 		struct contact *c = LIST_ENTRY(pos, struct contact, sending);
-		int r;
+		int r = conn_flush(&c->conn);
 
-		r = conn_flush(&c->conn);
 		if (r && r != -EAGAIN && r != -EINPROGRESS) {
 			contact_close(t, c, r);
 			continue;
@@ -338,9 +334,7 @@ static bool next_of_peers(struct tcp *t, struct net_event *ret)
 	static const enum net_kind order[] = { NET_PARTS, NET_GONE, NET_REFUSED, NET_TOO_OLD,
 					       NET_MEETS };
 
-	LIST_FOREACH(pos, &t->peers) {
-		struct peer *p = LIST_ENTRY(pos, struct peer, link);
-
+	LIST_FOREACH_ENTRY(struct peer, p, &t->peers, link) {
 		for (unsigned i = 0; p->events && i < ARRAY_CNT(order); i++) {
 			if (!(p->events & 1U << order[i]))
 				continue;

@@ -36,12 +36,9 @@ uint64_t tcp_rejected(const struct net *n, unsigned reason, const char **ret_nam
 
 struct contact *tcp_find_from(const struct tcp *t, uint32_t node)
 {
-	LIST_FOREACH(pos, &t->contacts) {
-		struct contact *c = LIST_ENTRY(pos, struct contact, link);
-
+	LIST_FOREACH_ENTRY(struct contact, c, &t->contacts, link)
 		if (!c->peer && c->state == CONTACT_UP && c->self.node == node)
 			return c;
-	}
 	return NULL;
 }
 
@@ -149,8 +146,7 @@ void contact_close(struct tcp *t, struct contact *c, int err)
 	conn_close(&c->conn);
 	list_remove(&c->ready);
 	list_remove(&c->sending);
-	list_remove(&c->link);
-	list_put(&t->closed, &c->link);
+	list_move(&t->closed, &c->link);
 	if (p)
 		peer_on_close(t, p, lasted_ms, err);
 	else if (c->has_late_messages && err)
@@ -272,9 +268,7 @@ static int check_owner(const struct tcp *t, const struct contact *c)
 /* Drops the accepted connection that has waited longest for its handshake. */
 static void evict_oldest_handshake(struct tcp *t)
 {
-	LIST_FOREACH(pos, &t->contacts) {
-		struct contact *c = LIST_ENTRY(pos, struct contact, link);
-
+	LIST_FOREACH_ENTRY(struct contact, c, &t->contacts, link) {
 		if (!c->peer && is_in_handshake(c)) {
 			contact_cut(t, c, CUT_CROWD, NULL);
 			return;
@@ -395,11 +389,9 @@ void tcp_dial(struct tcp *t, struct peer *p)
 static int send_handshake(struct tcp *t, struct contact *c, enum frame_kind kind, uint32_t to)
 {
 	struct greeting g = { .self = t->self, .to = to };
-	struct buf b;
-	int r;
+	struct buf b = { 0 };
+	int r = frame_put_greeting(&b, kind, &g);
 
-	buf_init(&b);
-	r = frame_put_greeting(&b, kind, &g);
 	if (!r)
 		r = conn_say(&c->conn, &b);
 	buf_fini(&b);
@@ -476,9 +468,8 @@ static void contact_set_up(struct tcp *t, struct contact *c)
 static void contact_reject(struct tcp *t, struct contact *c, enum cut reason, const char *sentence)
 {
 	struct iovec iov = { (void *)sentence, strlen(sentence) };
-	struct buf b;
+	struct buf b = { 0 };
 
-	buf_init(&b);
 	/* The connection is dropped even if the reason cannot be sent. */
 	if (!frame_put(&b, FRAME_REFUSAL, &iov, 1) && conn_say(&c->conn, &b))
 		iov.iov_len = 0;
@@ -506,9 +497,7 @@ void contact_introduce(struct tcp *t, struct contact *c)
 /* The peer is evidently running, so connect to it without waiting for the backoff. */
 static void connect_back(struct tcp *t, uint32_t node)
 {
-	LIST_FOREACH(pos, &t->peers) {
-		struct peer *p = LIST_ENTRY(pos, struct peer, link);
-
+	LIST_FOREACH_ENTRY(struct peer, p, &t->peers, link) {
 		if (p->node != node)
 			continue;
 		if (p->out && p->out->state == CONTACT_CONNECTING)

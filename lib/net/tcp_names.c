@@ -146,11 +146,8 @@ void names_on_resolved(struct tcp *t)
 	while (resolver_next(t->resolver, &r)) {
 		if (!t->listen_cnt && address_name_is_equal(&r.name, &t->name))
 			on_own_resolved(t, &r);
-		LIST_FOREACH(pos, &t->peers) {
-			struct peer *p = LIST_ENTRY(pos, struct peer, link);
-
+		LIST_FOREACH_ENTRY(struct peer, p, &t->peers, link)
 			if (address_name_is_equal(&r.name, &p->name))
 				on_peer_resolved(t, p, &r);
-		}
 	}
 }

@@ -81,12 +81,10 @@ static bool is_valid(const struct files_request *q)
 int files_get_request(const void *data, size_t len, struct files_request *ret)
 {
 	struct files_request q = { 0 };
-	struct cursor c;
 	struct word name;
-	uint8_t op;
+	struct cursor c = cur_of(data, len);
+	uint8_t op = cur_get_u8(&c);
 
-	cur_init(&c, data, len);
-	op = cur_get_u8(&c);
 	q.process = cur_get_le32(&c);
 	name = cur_get_word(&c, sizeof(q.name));
 	q.flags = cur_get_le32(&c);
@@ -130,10 +128,9 @@ void files_put_response(struct buf *out, const struct files_response *a)
 int files_get_response(const void *data, size_t len, struct files_response *ret)
 {
 	struct files_response a;
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 	size_t state_len;
 
-	cur_init(&c, data, len);
 	a.err = (int32_t)cur_get_le32(&c);
 	a.value = cur_get_le64(&c);
 	a.mode = cur_get_le32(&c);

@@ -35,10 +35,9 @@ void gateway_report_encode(const struct gateway_report *r, struct buf *out)
 int gateway_report_decode(const void *data, size_t len, struct gateway_report *ret)
 {
 	struct gateway_report r = { 0 };
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 	uint8_t kind, flags;
 
-	cur_init(&c, data, len);
 	kind = cur_get_u8(&c);
 	r.port = cur_get_le16(&c);
 	for (unsigned i = 0; i < GATEWAY_THIN_DROPPED; i++)
@@ -70,9 +69,8 @@ void gateway_status_encode(const struct gateway_status *s, struct buf *out)
 int gateway_status_decode(const void *data, size_t len, struct gateway_status *ret)
 {
 	struct gateway_status s;
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 
-	cur_init(&c, data, len);
 	s.generation = cur_get_le64(&c);
 	s.controller = cur_get_word(&c, cur_get_le32(&c));
 	s.brokers = cur_get_word(&c, cur_get_le32(&c));

@@ -21,7 +21,6 @@
 #define REPORT_GAP_MS 50
 #define REPORT_PERIOD_MS 1000
 #define REPORT_TEXT_LEN 256U
-#define REPORT_FRAME_MAX (1024U * 1024U)
 
 enum gateway_kind { GATEWAY_KAFKA, GATEWAY_HTTP, GATEWAY_KIND_CNT };
 enum gateway_event {

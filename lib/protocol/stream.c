@@ -16,8 +16,7 @@
 
 static void mark_changed(struct socket_stream *s)
 {
-	if (list_is_empty(&s->change_link))
-		list_put(&s->streams->changed, &s->change_link);
+	list_set(&s->streams->changed, &s->change_link, true);
 }
 
 /* ---- Output ---- */
@@ -733,9 +732,7 @@ unsigned streams_abort(struct streams *all, enum socket_service service, int32_t
 {
 	unsigned cnt = 0;
 
-	LIST_FOREACH(pos, &all->all) {
-		struct socket_stream *s = LIST_ENTRY(pos, struct socket_stream, link);
-
+	LIST_FOREACH_ENTRY(struct socket_stream, s, &all->all, link) {
 		if (s->service != &all->services[service] || s->pid != pid)
 			continue;
 		s->out.err = -ECONNABORTED;

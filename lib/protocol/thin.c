@@ -83,11 +83,9 @@ static bool is_valid(const struct thin_request *q)
 
 int thin_get_request(const void *data, size_t len, struct thin_request *ret)
 {
-	struct cursor c;
-	uint8_t op;
+	struct cursor c = cur_of(data, len);
+	uint8_t op = cur_get_u8(&c);
 
-	cur_init(&c, data, len);
-	op = cur_get_u8(&c);
 	*ret = (struct thin_request){ .is_extended = op >= THIN_EXTENDED };
 	if (!ret->is_extended)
 		return files_get_request(data, len, &ret->base);
@@ -122,10 +120,9 @@ void thin_put_response(struct buf *out, const struct thin_response *a)
 
 int thin_get_response(const void *data, size_t len, struct thin_response *ret)
 {
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 	uint8_t recovery;
 
-	cur_init(&c, data, len);
 	ret->ino = cur_get_le64(&c);
 	ret->link_cnt = cur_get_le32(&c);
 	ret->block_len = cur_get_le32(&c);

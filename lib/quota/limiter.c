@@ -193,12 +193,9 @@ int64_t limiter_deadline_ms(const struct limiter *l)
 {
 	int64_t due_ms = list_is_empty(&l->woken) ? INT64_MAX : 0;
 
-	LIST_FOREACH(pos, &l->queued) {
-		const struct budget *b = LIST_ENTRY(pos, struct budget, link);
-
+	LIST_FOREACH_ENTRY(const struct budget, b, &l->queued, link)
 		if (!list_is_empty(&b->waiters))
 			due_ms = MIN(due_ms, b->paid_ns > now_ns(l) ? ceil_ms(b->paid_ns) : 0);
-	}
 	return due_ms;
 }
 
@@ -215,8 +212,7 @@ void limiter_wait(struct limiter *l, const struct allowance *a, struct limiter_w
 
 	PRE(b);
 	list_put(&b->waiters, &w->link);
-	if (list_is_empty(&b->link))
-		list_put(&l->queued, &b->link);
+	list_set(&l->queued, &b->link, true);
 	l->throttled_cnt[a->key]++;
 }
 

@@ -240,9 +240,7 @@ static struct memory_claim *find_victim(const struct memory *m, enum memory_use 
 	const struct memory_pool *p = &m->pools[use];
 	struct memory_claim *best = NULL;
 
-	LIST_FOREACH(pos, &p->on_peer) {
-		struct memory_claim *c = LIST_ENTRY(pos, struct memory_claim, peer_link);
-
+	LIST_FOREACH_ENTRY(struct memory_claim, c, &p->on_peer, peer_link) {
 		if (c->since_ms > before_ms)
 			break;
 		if (c == p->overdraft || (best && c->uid == best->uid) ||
@@ -265,12 +263,9 @@ static struct memory_claim *find_obstacle(const struct memory *m, enum memory_us
 
 	if (list_is_empty(&p->waiting))
 		return NULL;
-	LIST_FOREACH(pos, &p->waiting) {
-		const struct memory_claim *c = LIST_ENTRY(pos, struct memory_claim, wait_link);
-
+	LIST_FOREACH_ENTRY(const struct memory_claim, c, &p->waiting, wait_link)
 		if (c != overdraft && c->wanted <= memory_pool_bytes(m) / 4)
 			least = MIN(least, own_bytes(m, use, c->uid));
-	}
 	victim = find_victim(m, use, before_ms, least);
 	if (victim || !overdraft || list_is_empty(&overdraft->peer_link) ||
 	    overdraft->since_ms > before_ms)
@@ -289,10 +284,7 @@ static void trim(struct memory *m, enum memory_use use)
 		uint64_t total = 0, largest = 0;
 
 		// NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a list has no null links.
-		LIST_FOREACH(pos, &p->on_peer) {
-			const struct memory_claim *c =
-				LIST_ENTRY(pos, struct memory_claim, peer_link);
-
+		LIST_FOREACH_ENTRY(const struct memory_claim, c, &p->on_peer, peer_link) {
 			total += c == p->overdraft ? 0 : size_of(c);
 			largest = MAX(largest, c == p->overdraft ? 0 : size_of(c));
 		}
@@ -306,11 +298,8 @@ static void check_stalls(struct memory *m, enum memory_use use, int64_t mono_ms)
 {
 	struct memory_pool *p = &m->pools[use];
 
-	LIST_FOREACH(pos, &p->on_peer) {
-		struct memory_claim *c = LIST_ENTRY(pos, struct memory_claim, peer_link);
-
+	LIST_FOREACH_ENTRY(struct memory_claim, c, &p->on_peer, peer_link)
 		c->since_ms = c->since_ms ? c->since_ms : mono_ms;
-	}
 	grant_waiting(m, p);
 	for (struct memory_claim *c; (c = find_obstacle(m, use, mono_ms - MEMORY_STALL_MS));) {
 		evict(m, c);

@@ -54,9 +54,8 @@ static bool is_plain_lz4(struct cursor *c)
 
 bool framing_is_portable(enum wire_compression kind, struct word data)
 {
-	struct cursor c;
+	struct cursor c = cur_of(data.text, data.len);
 
-	cur_init(&c, data.text, data.len);
 	switch (kind) {
 	case WIRE_PLAIN:
 		break;

@@ -227,10 +227,9 @@ static bool are_distinct(uint64_t *names, size_t cnt)
 	if (cnt > PAIRWISE_MAX)
 		qsort(names, cnt, sizeof(*names), order_u64);
 	for (size_t i = 1; i < cnt; i++) {
-		for (size_t k = cnt > PAIRWISE_MAX ? i - 1 : 0; k < i; k++) {
+		for (size_t k = cnt > PAIRWISE_MAX ? i - 1 : 0; k < i; k++)
 			if (names[k] == names[i])
 				return false;
-		}
 	}
 	return true;
 }
@@ -466,14 +465,13 @@ void scan_decode(const struct scan_value *string, struct buf *out)
 
 bool scan_is(const struct scan_value *string, const char *word)
 {
-	struct buf decoded;
+	struct buf decoded = { 0 };
 	bool is;
 
 	if (string->type != SCAN_STRING)
 		return false;
 	if (!string->has_escape)
 		return strlen(word) == string->len && !memcmp(word, string->text, string->len);
-	buf_init(&decoded);
 	scan_decode(string, &decoded);
 	is = decoded.len == strlen(word) && !memcmp(word, decoded.data, decoded.len);
 	buf_fini(&decoded);

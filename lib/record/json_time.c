@@ -22,10 +22,9 @@ const char *json_time_unit(int64_t number)
 
 static bool is_number(const char *text, size_t len)
 {
-	for (size_t i = 0; i < len; i++) {
+	for (size_t i = 0; i < len; i++)
 		if (!strchr("0123456789+-.eE", text[i]) || !text[i])
 			return false;
-	}
 	/* A date also starts with digits. */
 	return len && !(len > 4 && text[4] == '-');
 }

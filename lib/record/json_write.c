@@ -59,19 +59,16 @@ static bool header_next(struct cursor *c, struct header *h)
 int json_names_are_distinct(const uint8_t *headers, size_t len)
 {
 	struct header first[PAIRWISE_MAX], h;
-	struct cursor c;
-	struct buf hashes;
+	struct buf hashes = { 0 };
+	struct cursor c = cur_of(headers, len);
 	size_t cnt = 0;
 	int ret = 1;
 
-	buf_init(&hashes);
-	cur_init(&c, headers, len);
 	for (; header_next(&c, &h); cnt++) {
-		for (size_t i = 0; cnt < PAIRWISE_MAX && i < cnt; i++) {
+		for (size_t i = 0; cnt < PAIRWISE_MAX && i < cnt; i++)
 			if (first[i].name_len == h.name_len &&
 			    !memcmp(first[i].name, h.name, h.name_len))
 				return 0;
-		}
 		if (cnt < PAIRWISE_MAX)
 			first[cnt] = h;
 	}
@@ -276,10 +273,9 @@ static void put_on_one_line(struct buf *out, const struct json_scanned *json)
 	}
 	if (buf_reserve(out, json->len))
 		return;
-	for (size_t i = 0; i < json->len; i++) {
+	for (size_t i = 0; i < json->len; i++)
 		if (json->text[i] != '\n' && json->text[i] != '\r')
 			out->data[out->len++] = json->text[i];
-	}
 }
 
 /* Appends the content as a JSON string. Returns false and appends nothing if it is not text. */

@@ -35,9 +35,8 @@ static int64_t number_of(struct word text, uint64_t max)
 struct word record_last_header(const struct record *rec, const char *name)
 {
 	struct word found = {}, next, value;
-	struct cursor in;
+	struct cursor in = cur_of(rec->headers, rec->headers_len);
 
-	cur_init(&in, rec->headers, rec->headers_len);
 	while (next_header(&in, &next, &value))
 		if (word_is(next, name))
 			found = value.len ? value : word_of("");
@@ -126,9 +125,8 @@ bool letter_is_from(const struct record *letter, const char *topic, int64_t end)
 {
 	struct word name, value;
 	bool is_topic = false;
-	struct cursor in;
+	struct cursor in = cur_of(letter->headers, letter->headers_len);
 
-	cur_init(&in, letter->headers, letter->headers_len);
 	while (next_header(&in, &name, &value)) {
 		if (word_is(name, "dlq.topic"))
 			is_topic = value.len && word_is(value, topic);

@@ -68,9 +68,8 @@ int64_t wire_batch_len(const void *data, size_t len)
 
 static int64_t be_at(const void *head, size_t at, size_t len)
 {
-	struct cursor c;
+	struct cursor c = cur_of((const uint8_t *)head + at, len);
 
-	cur_init(&c, (const uint8_t *)head + at, len);
 	return (int64_t)get_be(&c, len);
 }
 
@@ -304,9 +303,8 @@ static void skip_bytes(struct cursor *c)
 bool wire_is_canonical(const struct wire_batch *b)
 {
 	int64_t max_ts_ms = -1;
-	struct cursor c;
+	struct cursor c = cur_of(b->records, b->records_len);
 
-	cur_init(&c, b->records, b->records_len);
 	for (uint32_t i = 0; i < b->cnt && !c.err; i++) {
 		int64_t ts_ms;
 

@@ -224,14 +224,13 @@ void message_put_time(struct buf *out, int64_t timestamp_ms)
 static void put_value(struct buf *out, const struct scan_value *v)
 {
 	struct scan_value whole;
-	struct buf decoded;
+	struct buf decoded = { 0 };
 	struct scan s;
 
 	if (v->type != SCAN_STRING || !v->len || (*v->text != '{' && *v->text != '[')) {
 		message_put_text(v, out);
 		return;
 	}
-	buf_init(&decoded);
 	scan_decode(v, &decoded);
 	scan_init(&s, decoded.data, decoded.len);
 	if (!buf_err(&decoded) && scan_value(&s, &whole) && whole.len == decoded.len)

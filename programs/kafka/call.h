@@ -18,7 +18,6 @@
 
 struct route;
 struct sessions;
-struct user;
 struct users;
 
 /* State shared by all connections. */

@@ -13,7 +13,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <strings.h>
-#include <unistd.h>
 
 static void restart_scram(struct client *c, enum scram_mechanism m)
 {

@@ -70,8 +70,7 @@ bool loop_watch(struct loop *l, struct watch *w, uint32_t events)
 void loop_set_timer(struct loop *l, struct loop_timer *t, enum timer_kind kind)
 {
 	t->due_ms = l->now_ms + delays_ms[kind];
-	list_remove(&t->link);
-	list_put(&l->timers[kind], &t->link);
+	list_move(&l->timers[kind], &t->link);
 }
 
 static struct loop_timer *first_timer(const struct loop *l, int kind)

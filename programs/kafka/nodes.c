@@ -91,10 +91,9 @@ static int32_t find_self(const struct kafka *k, const struct buf *brokers, bool 
 static int32_t read_self(struct kafka *k, bool *ret_is_taken)
 {
 	struct refusal r = { 0 };
-	struct buf brokers;
+	struct buf brokers = { 0 };
 	int32_t id = 0;
 
-	buf_init(&brokers);
 	*ret_is_taken = false;
 	if (mount_read(&k->mount, &brokers, &r, "cluster/brokers"))
 		id = find_self(k, &brokers, ret_is_taken);

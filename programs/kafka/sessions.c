@@ -149,10 +149,8 @@ int sessions_begin(const struct client *c, struct session_user *u, struct frame 
 		ticket = (struct share_ticket){ .state = state_of(s), .holder = s->holder };
 		ticket.room = (uint32_t)(charge(c, s, room) ? room : ticket.state.len);
 	}
-	if (s && opens) {
-		list_remove(&s->of_owner);
-		list_put(&u->owned, &s->of_owner);
-	}
+	if (s && opens)
+		list_move(&u->owned, &s->of_owner);
 	share_ticket_put(&ticket, &request->bytes);
 	pthread_mutex_unlock(&all->lock);
 	socket_frame_end(&request->bytes, 0);

@@ -4,7 +4,6 @@
 
 #include <endian.h>
 #include <errno.h>
-#include <stdalign.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>

@@ -62,8 +62,7 @@ int64_t logins_lifetime_ms(const struct login *l)
 static void review(struct logins *all, bool only_expiry)
 {
 	pthread_mutex_lock(&all->lock);
-	LIST_FOREACH(pos, &all->active) {
-		struct login *l = LIST_ENTRY(pos, struct login, link);
+	LIST_FOREACH_ENTRY(struct login, l, &all->active, link) {
 		bool is_over = only_expiry ? l->ends_at_expiry && logins_lifetime_ms(l) <= 0
 					   : !is_valid(all, &l->proof);
 
@@ -519,9 +518,8 @@ enum login_result logins_by_jwt(struct logins *all, struct login *l, struct word
 {
 	struct login_proof p = { 0 };
 	enum login_result result;
-	int r;
+	int r = prove_jwt(all, name, token, &p, ret_message);
 
-	r = prove_jwt(all, name, token, &p, ret_message);
 	/* The connection has the previous token's groups, so the client must open another one. */
 	l->has_new_groups =
 		!r && l->required && l->required != p.user && l->required->uid == p.user->uid;

@@ -40,11 +40,10 @@ size_t raft_members_encode(const struct raft_members *m, uint8_t ret[RAFT_MEMBER
 
 int raft_members_decode(const void *data, size_t len, struct raft_members *ret)
 {
-	struct cursor c;
 	struct raft_members m = { 0 };
+	struct cursor c = cur_of(data, len);
 	uint8_t votes;
 
-	cur_init(&c, data, len);
 	m.cnt = cur_get_le32(&c);
 	if (m.cnt > RAFT_MEMBER_MAX)
 		return -EBADMSG;

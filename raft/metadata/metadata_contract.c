@@ -22,7 +22,6 @@ void metadata_set_contract(struct metadata *md, struct metadata_schema *schema,
 	schema->contract_len = len;
 	schema->hash += hash_xxh3(contract, len);
 	md->schema_bytes += len;
-	md->contract_cnt++;
 }
 
 /* ---- SCHEMA_AMEND ---- */

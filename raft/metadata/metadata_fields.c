@@ -95,9 +95,8 @@ bool metadata_next_reference(struct cursor *c, struct metadata_reference *ret)
 bool metadata_references_are_valid(const uint8_t *data, size_t len)
 {
 	struct metadata_reference ref;
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 
-	cur_init(&c, data, len);
 	for (unsigned cnt = 1; metadata_next_reference(&c, &ref); cnt++)
 		if (cnt > SCHEMA_DIRECT_MAX || !*ref.name || strpbrk(ref.name, "\r\n"))
 			return false;

@@ -15,11 +15,9 @@
  * An extension is u8 1 if SCHEMA_REGISTER added the version or else 0, u32 length, references.
  */
 #include "lib/base/hash.h"
-#include "lib/base/name.h"
 #include "raft/metadata/metadata_state.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 int metadata_check_subject_name(const char *name)
 {
@@ -77,9 +75,8 @@ int metadata_check_references(const struct metadata *md, const struct metadata_c
 			      char ret_sentence[SENTENCE_MAX])
 {
 	struct metadata_reference ref;
-	struct cursor c;
+	struct cursor c = cur_of(cmd->references, cmd->references_len);
 
-	cur_init(&c, cmd->references, cmd->references_len);
 	while (metadata_next_reference(&c, &ref)) {
 		if (find_live(md, &ref))
 			continue;
@@ -94,9 +91,8 @@ static bool refers_to(const struct metadata_schema *from, const char *subject,
 		      const struct metadata_schema *schema)
 {
 	struct metadata_reference ref;
-	struct cursor c;
+	struct cursor c = cur_of(from->references, from->references_len);
 
-	cur_init(&c, from->references, from->references_len);
 	while (metadata_next_reference(&c, &ref))
 		if (is_target(&ref, subject, schema))
 			return true;

@@ -37,7 +37,6 @@ struct metadata {
 	struct metadata_deleted *deleted; /* soft-deleted versions, in the order of serials */
 	uint32_t deleted_cnt;
 	uint32_t schema_bytes;		 /* of all texts */
-	uint32_t contract_cnt;		 /* the versions that have a contract */
 	struct subject_config registry;	 /* the global settings */
 	struct metadata_broker *brokers; /* in order of node ids */
 	uint32_t broker_cnt;

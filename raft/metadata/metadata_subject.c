@@ -393,7 +393,6 @@ static struct metadata_schema *new_schema(struct metadata *md, const struct meta
 static void free_schema(struct metadata *md, struct metadata_schema *schema)
 {
 	md->schema_bytes -= metadata_schema_bytes(schema);
-	md->contract_cnt -= schema->contract_len > 0;
 	release(schema);
 }
 

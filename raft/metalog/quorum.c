@@ -263,11 +263,10 @@ static int write_entries(struct metalog *m, int64_t now_ms, const struct raft_up
 	uint64_t from = u->write_from, to = u->write_to;
 	struct quorum *q = m->quorum;
 	struct mark *mark = malloc(sizeof(*mark));
-	struct buf mem;
+	struct buf mem = { 0 };
 	int64_t end;
 	int r = mark ? 0 : -ENOMEM;
 
-	buf_init(&mem);
 	if (!r && m->log->next_offset >= (int64_t)from)
 		r = store_cut(m->store, m->log, (int64_t)from - 1, &end);
 	for (uint64_t i = from; !r && i <= to; i++)
@@ -282,7 +281,6 @@ static int write_entries(struct metalog *m, int64_t now_ms, const struct raft_up
 	}
 	mark->write = u->write;
 	mark->index = to;
-	list_init(&mark->link);
 	list_put(&q->marks, &mark->link);
 	r = metalog_sync(m, now_ms, u->write);
 	return r == -EINPROGRESS ? 0 : r;
@@ -416,10 +414,9 @@ static int apply(struct metalog *m, uint64_t to)
 	struct quorum *q = m->quorum;
 	struct metadata_result res;
 	struct metadata_cmd cmd;
-	struct buf mem;
+	struct buf mem = { 0 };
 	int r = 0;
 
-	buf_init(&mem);
 	for (uint64_t i = metadata_applied_index(m->md) + 1; !r && i <= to; i++) {
 		const struct raft_entry *e = raft_entry_at(q->raft, i);
 

@@ -115,9 +115,7 @@ void changes_on_applied(struct metalog *m, const struct metadata_cmd *cmd, uint6
 {
 	struct quorum *q = m->quorum;
 
-	LIST_FOREACH(pos, &q->changes) {
-		struct change *c = LIST_ENTRY(pos, struct change, link);
-
+	LIST_FOREACH_ENTRY(struct change, c, &q->changes, link) {
 		/* Compare with the origin as sent, because the incarnation may have risen since. */
 		if (memcmp(&c->origin, &cmd->origin, sizeof(c->origin)) != 0 || c->index)
 			continue;
@@ -188,10 +186,9 @@ void changes_retry(struct metalog *m)
 
 bool quorum_is_idle(const struct metalog *m)
 {
-	LIST_FOREACH(pos, &m->quorum->changes) {
+	LIST_FOREACH(pos, &m->quorum->changes)
 		if (LIST_ENTRY(pos, struct change, link)->token)
 			return false;
-	}
 	return true;
 }
 
@@ -205,8 +202,7 @@ int64_t changes_deadline(const struct metalog *m)
 	const struct quorum *q = m->quorum;
 	int64_t due = INT64_MAX;
 
-	LIST_FOREACH(pos, &q->changes) {
-		const struct change *c = LIST_ENTRY(pos, struct change, link);
+	LIST_FOREACH_ENTRY(const struct change, c, &q->changes, link) {
 		int64_t again = c->sent_ms == INT64_MIN ? c->since_ms : c->sent_ms + RETRY_MS;
 
 		if (c->index)

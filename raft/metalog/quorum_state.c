@@ -10,11 +10,10 @@ int quorum_state_load(struct store *s, struct quorum_state *ret)
 {
 	unsigned long long term, vote, number, start, boot[2];
 	unsigned alone;
-	struct buf b;
+	struct buf b = { 0 };
 	int r;
 
 	*ret = (struct quorum_state){ 0 };
-	buf_init(&b);
 	r = store_read_file(s, STATE_PATH, &b);
 	if (!r && sscanf((const char *)b.data,
 			 "version=1\nterm=%llu\nvote=%llu\nalone=%u\nnumber=%llu\nstart=%llu\n"

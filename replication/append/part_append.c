@@ -180,10 +180,9 @@ int part_check_lines(const struct be_topic *t, const struct iovec *iov, int iov_
 	const struct iovec *last = &iov[iov_cnt - 1];
 	const char *pos = last->iov_base, *end = pos + last->iov_len,
 		   *nl = memchr(pos, '\n', last->iov_len);
-	struct buf first;
+	struct buf first = { 0 };
 	int r;
 
-	buf_init(&first);
 	for (int i = 0; i < iov_cnt - 1; i++)
 		buf_put(&first, iov[i].iov_base, iov[i].iov_len);
 	if (first.len) {
@@ -288,10 +287,9 @@ static int append_own(struct be_partition *p, const struct part_payload *what,
 {
 	struct parts *all = p->topic->all;
 	struct plog_appended done;
-	int r;
+	int r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx),
+				      what->recs, what->cnt, label, &done);
 
-	r = store_append_internal(all->store, p->log, all->events.now_ms(all->events.ctx),
-				  what->recs, what->cnt, label, &done);
 	/* Callers wait for part_written() to become durable. */
 	POST(r || done.base_offset + what->cnt == p->log->next_offset);
 	if (disk_is_full(r) && p->replica)

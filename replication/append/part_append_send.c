@@ -58,11 +58,6 @@ struct waiter {
 	bool awaits_sync;
 };
 
-static struct parts *all_of(const struct part_replica *pr)
-{
-	return pr->part->topic->all;
-}
-
 static void end_promise(struct part_replica *pr, struct pending_append *s, bool is_broken)
 {
 	if (s->is_promised)
@@ -74,12 +69,12 @@ static void pending_free(struct part_replica *pr, struct pending_append *s)
 {
 	end_promise(pr, s, true);
 	LIST_FOREACH_SAFE(pos, tmp, &s->waiters) {
-		ASSERT(all_of(pr)->waiting_cnt);
+		ASSERT(parts_of(pr)->waiting_cnt);
 		free(LIST_ENTRY(pos, struct waiter, link));
-		all_of(pr)->waiting_cnt--;
+		parts_of(pr)->waiting_cnt--;
 	}
 	list_remove(&s->link);
-	all_of(pr)->pending_bytes -= s->charged;
+	parts_of(pr)->pending_bytes -= s->charged;
 	buf_fini(&s->data);
 	free(s);
 }
@@ -106,7 +101,8 @@ static void update_receipts(struct part_replica *pr, struct pending_append *s)
 {
 	const struct word data = { (const char *)s->data.data, s->data.len };
 	/* Another sender's records may have been stored before this append began. */
-	bool is_own = s->head.sender == all_of(pr)->sender || s->head.origin == APPEND_CONDITIONAL;
+	bool is_own =
+		s->head.sender == parts_of(pr)->sender || s->head.origin == APPEND_CONDITIONAL;
 	int32_t first_epoch = is_own ? s->first_epoch : -1;
 
 	if (!s->head.cnt && data.len && s->head.origin != APPEND_CONDITIONAL)
@@ -132,7 +128,7 @@ static void cancel_later(struct part_replica *pr, const struct pending_append *f
 static void finish(struct part_replica *pr, struct pending_append *s, int err,
 		   const struct be_why *why)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	if (err && s->head.origin == APPEND_COMMIT)
 		cancel_later(pr, s);
@@ -141,9 +137,7 @@ static void finish(struct part_replica *pr, struct pending_append *s, int err,
 		remember(pr, s);
 		update_receipts(pr, s);
 	}
-	LIST_FOREACH(pos, &s->waiters) {
-		const struct waiter *w = LIST_ENTRY(pos, struct waiter, link);
-
+	LIST_FOREACH_ENTRY(const struct waiter, w, &s->waiters, link) {
 		if (w->since_ticks)
 			parts_time_wait(all, w->since_ticks, w->awaits_sync, s->synced_ticks);
 		part_complete(all, w->token, err, why);
@@ -222,7 +216,7 @@ static bool is_outdated(const struct pending_append *s, int32_t term)
 static bool is_replayed(const struct part_replica *pr, const struct pending_append *s)
 {
 	return s->head.origin == APPEND_BROKER && s->head.term < 0 &&
-	       s->head.sender != all_of(pr)->sender;
+	       s->head.sender != parts_of(pr)->sender;
 }
 
 /* The sequence number of this sender's oldest pending append. */
@@ -230,9 +224,7 @@ static uint32_t oldest(const struct part_replica *pr, const struct pending_appen
 {
 	uint32_t lowest = s->head.sequence;
 
-	LIST_FOREACH(pos, &pr->sendings) {
-		const struct pending_append *other = LIST_ENTRY(pos, struct pending_append, link);
-
+	LIST_FOREACH_ENTRY(const struct pending_append, other, &pr->sendings, link) {
 		if (other->head.sender != s->head.sender || is_outdated(other, s->head.term))
 			continue;
 		if (!is_replayed(pr, s))
@@ -262,8 +254,8 @@ static int report_key_conflict(struct part_replica *pr, struct pending_append *s
 			       struct be_why *why)
 {
 	if (s->conflict_err == APPEND_TOO_EARLY && !s->confirmation)
-		s->confirmation = part_lead_confirm(all_of(pr));
-	if (s->confirmation && !part_lead_is_confirmed(all_of(pr), s->confirmation))
+		s->confirmation = part_lead_confirm(parts_of(pr));
+	if (s->confirmation && !part_lead_is_confirmed(parts_of(pr), s->confirmation))
 		return -EAGAIN;
 	key_log_explain_conflict(s->head.expected_off, s->conflict_end, why);
 	return is_conflict_committed(pr, s) ? s->conflict_err : -EAGAIN;
@@ -292,10 +284,10 @@ static int append_locally(struct part_replica *pr, struct pending_append *s, str
 	s->is_taken = append_is_taken(&s->head, r);
 	if (s->is_taken && !is_conflict_committed(pr, s))
 		return -EAGAIN;
-	if (!part_lead_must_confirm(r) || part_lead_is_confirmed(all_of(pr), s->confirmation))
+	if (!part_lead_must_confirm(r) || part_lead_is_confirmed(parts_of(pr), s->confirmation))
 		return r;
 	if (!s->confirmation)
-		s->confirmation = part_lead_confirm(all_of(pr));
+		s->confirmation = part_lead_confirm(parts_of(pr));
 	return -EAGAIN;
 }
 
@@ -319,7 +311,7 @@ static int begin(struct part_replica *pr, struct pending_append *s, struct part_
 		r = 0;
 	}
 	if (r) {
-		if (s->head.sender == all_of(pr)->sender)
+		if (s->head.sender == parts_of(pr)->sender)
 			pr->sequence = s->head.sequence;
 		pending_free(pr, s);
 		return r;
@@ -329,7 +321,7 @@ static int begin(struct part_replica *pr, struct pending_append *s, struct part_
 	if (s->is_promised)
 		receipts_promise(pr->part);
 	s->charged = sizeof(*s) + s->data.cap;
-	all_of(pr)->pending_bytes += s->charged;
+	parts_of(pr)->pending_bytes += s->charged;
 	list_put(&pr->sendings, &s->link);
 	part_replica_touch(pr);
 	return 0;
@@ -447,9 +439,8 @@ static int wait_for(struct part_replica *pr, struct pending_append *s, enum part
 	w->awaits_sync = until == PART_STABLE || (until == PART_COMMITTED && topic_syncs_each(t));
 	w->since_ticks =
 		!t->internal && (s->head.cnt || until == PART_STABLE) ? stopwatch_ticks() : 0;
-	list_init(&w->link);
 	list_put(&s->waiters, &w->link);
-	all_of(pr)->waiting_cnt++;
+	parts_of(pr)->waiting_cnt++;
 	part_replica_touch(pr);
 	return -EINPROGRESS;
 }
@@ -556,9 +547,7 @@ int part_verify_receipts(struct be_partition *p, struct completion *token)
 
 void part_send_anew(struct part_replica *pr)
 {
-	LIST_FOREACH(pos, &pr->sendings) {
-		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
-
+	LIST_FOREACH_ENTRY(struct pending_append, s, &pr->sendings, link) {
 		s->end = -1;
 		s->confirmation = 0;
 		s->is_taken = false;
@@ -569,12 +558,9 @@ void part_send_anew(struct part_replica *pr)
 
 void part_send_refused(struct part_replica *pr)
 {
-	LIST_FOREACH(pos, &pr->sendings) {
-		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
-
-		if (s->due_ms <= all_of(pr)->mono_ms + REJECTED_RETRY_MS)
+	LIST_FOREACH_ENTRY(struct pending_append, s, &pr->sendings, link)
+		if (s->due_ms <= parts_of(pr)->mono_ms + REJECTED_RETRY_MS)
 			s->due_ms = INT64_MIN;
-	}
 	part_replica_touch(pr);
 }
 
@@ -630,8 +616,8 @@ static void step_leader(struct part_replica *pr, struct pending_append *s)
 	struct be_why why = { 0 };
 	int r = 0;
 
-	if (s->end < 0 && all_of(pr)->mono_ms < s->due_ms && !is_conflict_committed(pr, s) &&
-	    !part_lead_is_confirmed(all_of(pr), s->confirmation))
+	if (s->end < 0 && parts_of(pr)->mono_ms < s->due_ms && !is_conflict_committed(pr, s) &&
+	    !part_lead_is_confirmed(parts_of(pr), s->confirmation))
 		return;
 	if (s->end < 0)
 		r = append_locally(pr, s, &why);
@@ -645,12 +631,12 @@ static void step_leader(struct part_replica *pr, struct pending_append *s)
 	else if (r && is_final(s, r))
 		conclude(pr, s, r, &why);
 	else if (r)
-		retry(s, all_of(pr)->mono_ms + REJECTED_RETRY_MS);
+		retry(s, parts_of(pr)->mono_ms + REJECTED_RETRY_MS);
 }
 
 static void send_out(struct part_replica *pr, struct pending_append *s)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	/* An offset from an earlier leader epoch is void. */
 	PRE(!replica_leads(&pr->r) && s->end < 0);
@@ -675,7 +661,7 @@ static void time_out(struct part_replica *pr, struct pending_append *s)
 
 void part_send_step(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	LIST_FOREACH_SAFE(pos, tmp, &pr->sendings) {
 		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
@@ -706,16 +692,13 @@ bool part_answer(const struct be_partition *p, uint32_t ticket, struct part_appe
  * the later appends then reports it. Without a pause, the messages would multiply. */
 static void resend_all(struct part_replica *pr)
 {
-	int64_t now_ms = all_of(pr)->mono_ms;
+	int64_t now_ms = parts_of(pr)->mono_ms;
 	bool is_repeated = now_ms < pr->resend_ms;
 
 	if (!is_repeated)
 		pr->resend_ms = now_ms + REJECTED_RETRY_MS;
-	LIST_FOREACH(pos, &pr->sendings) {
-		struct pending_append *s = LIST_ENTRY(pos, struct pending_append, link);
-
+	LIST_FOREACH_ENTRY(struct pending_append, s, &pr->sendings, link)
 		s->due_ms = is_repeated ? MIN(s->due_ms, pr->resend_ms) : INT64_MIN;
-	}
 }
 
 void part_on_answer(struct be_partition *p, const struct append_answer *a)
@@ -737,7 +720,7 @@ void part_on_answer(struct be_partition *p, const struct append_answer *a)
 			continue;
 		}
 		if (!is_final(s, a->err)) {
-			retry(s, all_of(pr)->mono_ms + REJECTED_RETRY_MS);
+			retry(s, parts_of(pr)->mono_ms + REJECTED_RETRY_MS);
 			return;
 		}
 		s->done = (struct part_appended){ .offset = a->offset,

@@ -32,16 +32,11 @@ struct pending_response {
 	struct append_answer answer;
 };
 
-static struct parts *all_of(const struct part_replica *pr)
-{
-	return pr->part->topic->all;
-}
-
 /* ---- Admission checks ---- */
 
 void part_replica_check_disk(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	if (store_check_space(all->store))
 		pr->full_ms = all->mono_ms;
@@ -90,7 +85,7 @@ int part_replica_check(const struct be_partition *p, struct be_why *why)
 
 void part_replica_on_full(struct part_replica *pr)
 {
-	pr->full_ms = all_of(pr)->mono_ms;
+	pr->full_ms = parts_of(pr)->mono_ms;
 	part_replica_touch(pr);
 }
 
@@ -156,7 +151,7 @@ static int append_lines(struct part_replica *pr, const struct append_head *h, co
 			size_t len, struct plog_appended *done)
 {
 	struct iovec iov = { .iov_base = (void *)(uintptr_t)data, .iov_len = len };
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	const struct plog_producer producer = part_once_producer(h, &(struct part_stored){ 0 });
 	int r = store_append_lines(all->store, pr->part->log, all->events.now_ms(all->events.ctx),
 				   &iov, 1, len, h->cnt, &producer, false, done);
@@ -179,7 +174,7 @@ static int compare_key(struct part_replica *pr, struct record_key key, int64_t e
 		       struct be_why *why)
 {
 	struct be_partition *p = pr->part;
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct read_ctx rc = { .may_block = pr->key_miss_cnt >= DISK_MISSES_MAX };
 	int r = READ_STORE(
 		&rc, p,
@@ -234,7 +229,8 @@ static int serve_claim(struct part_replica *pr, const struct append_head *h, str
 		       struct be_why *why)
 {
 	const struct claim_request q = { (enum claim_op)(h->expected_off % 4),
-					 (uint64_t)h->expected_off / 4, key, all_of(pr)->mono_ms };
+					 (uint64_t)h->expected_off / 4, key,
+					 parts_of(pr)->mono_ms };
 	int r = q.op <= CLAIM_TAKE || h->is_denied ? admit(pr, h, why) : 0;
 
 	if (!r && q.op == CLAIM_TAKE)
@@ -276,7 +272,7 @@ static int store(struct part_replica *pr, const struct append_head *h, const voi
 		return r;
 	}
 	if (!pr->part->topic->internal)
-		histogram_put(&all_of(pr)->appends, stopwatch_us(&all_of(pr)->clock, start));
+		histogram_put(&parts_of(pr)->appends, stopwatch_us(&parts_of(pr)->clock, start));
 	/* An append is atomic and contiguous. */
 	POST(done.base_offset + (h->cnt - stored->cnt) == log->next_offset);
 	*ret = (struct part_appended){ .offset = done.base_offset,
@@ -301,7 +297,8 @@ int part_lead_take(struct part_replica *pr, const struct append_head *h, const v
 	if (pr->part->must_resume)
 		return -EAGAIN;
 	/* The producers' owner has changed, or this broker does not know the new one yet. */
-	if (h->term >= 0 && h->term != all_of(pr)->events.term(all_of(pr)->events.ctx, pr->part))
+	if (h->term >= 0 &&
+	    h->term != parts_of(pr)->events.term(parts_of(pr)->events.ctx, pr->part))
 		return -EAGAIN;
 	if (h->is_by_key && !h->cnt) {
 		r = serve_claim(pr, h, (struct record_key){ len ? data : "", len }, why);
@@ -373,7 +370,7 @@ void parts_on_confirmed(struct parts *all, int err)
 
 static void respond(struct part_replica *pr, uint32_t node, const struct append_answer *a)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	all->events.answer(all->events.ctx, pr->part, node, a);
 }
@@ -415,17 +412,16 @@ void part_on_append(struct be_partition *p, uint32_t node, const struct append_h
 	*due = (struct pending_response){
 		.node = node, .until = (enum part_until)h->until, .end = end, .answer = a
 	};
-	list_init(&due->link);
 	list_put(&pr->answers_due, &due->link);
 	if (append_is_key_conflict(h, a.err)) {
 		due->until = PART_COMMITTED;
 		due->end = pr->conflict_end;
-		due->confirmation = a.err == APPEND_TOO_EARLY ? part_lead_confirm(all_of(pr)) : 0;
+		due->confirmation = a.err == APPEND_TOO_EARLY ? part_lead_confirm(parts_of(pr)) : 0;
 	} else if (append_is_taken(h, a.err)) {
 		due->until = PART_COMMITTED;
 		due->end = h->expected_off + 1;
 	} else if (a.err) {
-		due->confirmation = part_lead_confirm(all_of(pr));
+		due->confirmation = part_lead_confirm(parts_of(pr));
 	} else if (due->until == PART_STABLE) {
 		part_replica_want_stable(pr, end);
 	}
@@ -440,7 +436,7 @@ void part_lead_step(struct part_replica *pr)
 	LIST_FOREACH_SAFE(pos, tmp, &pr->answers_due) {
 		struct pending_response *due = LIST_ENTRY(pos, struct pending_response, link);
 
-		if (due->confirmation ? !part_lead_is_confirmed(all_of(pr), due->confirmation)
+		if (due->confirmation ? !part_lead_is_confirmed(parts_of(pr), due->confirmation)
 				      : !part_replica_acknowledge(pr, due->until, due->end))
 			continue;
 		if (due->confirmation && pr->r.watermark < due->end)

@@ -76,7 +76,6 @@ int part_await(struct be_partition *p, enum part_until until, int64_t end, struc
 				   .deadline_ms = p->replica ? all->timers->now_ms + all->timeout_ms
 							     : INT64_MAX,
 				   .token = token };
-	list_init(&w->link);
 	list_put(&all->awaits, &w->link);
 	timers_wake_at(all->timers, w->deadline_ms);
 	return -EINPROGRESS;
@@ -85,8 +84,7 @@ int part_await(struct be_partition *p, enum part_until until, int64_t end, struc
 static void end_wait(struct parts *all, struct offset_wait *w, int result)
 {
 	w->result = result;
-	list_remove(&w->link);
-	list_put(&all->ended_awaits, &w->link);
+	list_move(&all->ended_awaits, &w->link);
 }
 
 /* A callback may begin or cancel any wait, so the list is read again after each one. */

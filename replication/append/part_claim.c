@@ -80,8 +80,7 @@ int claims_apply(struct be_partition *p, const struct claim_request *q, struct b
 		hash_table_add(&all->claims_by_key, &c->by_key, (uint32_t)key_hash);
 	}
 	c->end_ms = q->now_ms + CLAIM_LIFE_MS;
-	list_remove(&c->link);
-	list_put(&all->claims, &c->link);
+	list_move(&all->claims, &c->link);
 	return 0;
 }
 

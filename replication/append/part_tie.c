@@ -59,8 +59,7 @@ void part_ties_limit(const struct part_flush *f, struct log_end *end)
 /* An earlier tie would still hide one of its parts. */
 static bool is_ready(const struct part_tie *tie)
 {
-	LIST_FOREACH(pos, &tie->strands) {
-		const struct strand *s = LIST_ENTRY(pos, struct strand, of_tie);
+	LIST_FOREACH_ENTRY(const struct strand, s, &tie->strands, of_tie) {
 		const struct be_partition *p = s->flush->part;
 
 		if (s != first_of(s->flush) || p->log->synced.next_offset < s->end)
@@ -110,9 +109,7 @@ void part_tie_seal(struct part_tie **tie)
 		return;
 	*tie = NULL;
 	t->is_sealed = true;
-	LIST_FOREACH(pos, &t->strands) {
-		struct strand *s = LIST_ENTRY(pos, struct strand, of_tie);
-
+	LIST_FOREACH_ENTRY(struct strand, s, &t->strands, of_tie) {
 		s->end = part_written(s->flush->part);
 		part_flush_promise(s->flush);
 		part_barrier_update(s->flush, false);

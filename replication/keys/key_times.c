@@ -112,10 +112,9 @@ static void get_delays(struct cursor *c, struct key_times *k)
 int key_times_decode(const void *data, size_t len, struct key_times *ret)
 {
 	char magic[MAGIC_LEN];
+	struct cursor c = cur_of(data, len);
 	uint64_t checksum;
-	struct cursor c;
 
-	cur_init(&c, data, len);
 	cur_copy(&c, MAGIC_LEN, magic);
 	ret->scanned = (int64_t)cur_get_le64(&c);
 	ret->proof_end = (int64_t)cur_get_le64(&c);

@@ -170,10 +170,9 @@ static void put_record(struct buf *out, const struct batch *b)
 static bool has_valid_headers(const struct record *rec)
 {
 	const uint8_t *name, *value;
+	struct cursor c = cur_of(rec->headers, rec->headers_len);
 	uint32_t name_len, value_len;
-	struct cursor c;
 
-	cur_init(&c, rec->headers, rec->headers_len);
 	while (cur_left(&c))
 		if (record_header_next(&c, &name, &name_len, &value, &value_len))
 			return false;
@@ -202,9 +201,8 @@ static bool get_record(struct cursor *c, struct key_record *ret)
 
 int key_record_find(const struct buf *response, int64_t offset, struct key_record *ret)
 {
-	struct cursor c;
+	struct cursor c = cur_of(response->data, response->len);
 
-	cur_init(&c, response->data, response->len);
 	do {
 		if (!cur_left(&c))
 			return PART_AT_END;

@@ -66,8 +66,7 @@ static int64_t clear_end_of(const struct part_key_watch *w)
 
 static void make_due(struct part_key_watch *w)
 {
-	if (list_is_empty(&w->due))
-		list_put(&w->set->due, &w->due);
+	list_set(&w->set->due, &w->due, true);
 }
 
 static void fire_due(struct key_watches *s)
@@ -85,9 +84,7 @@ static void restart(struct key_watches *s, int64_t valid_end)
 {
 	const int64_t end = part_view(s->part)->end;
 
-	LIST_FOREACH(pos, &s->watches) {
-		struct part_key_watch *w = LIST_ENTRY(pos, struct part_key_watch, link);
-
+	LIST_FOREACH_ENTRY(struct part_key_watch, w, &s->watches, link) {
 		w->clear_end = MIN(clear_end_of(w), valid_end);
 		w->hit_end = end;
 		make_due(w);
@@ -176,10 +173,9 @@ static int scan_locally(struct key_watches *s, const struct query *l)
 {
 	WORK_ON_LOG(s->part->log);
 	int64_t results[3];
-	struct buf hashes;
+	struct buf hashes = { 0 };
 	int r;
 
-	buf_init(&hashes);
 	s->read = (struct read_ctx){ .may_block = s->miss_cnt >= DISK_MISSES_MAX };
 	r = READ_STORE(&s->read, s->part,
 		       key_log_query(s->part, part_view(s->part), l, results, &hashes));

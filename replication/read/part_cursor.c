@@ -98,8 +98,7 @@ static void pause_for(struct part_cursor *c, int64_t ms)
 	c->due_ms = all->timers->now_ms + ms;
 	c->pause.fire = end_pause;
 	timer_arm(all->timers, &c->pause, c->due_ms);
-	list_remove(&c->link);
-	list_put(&all->cursor_pauses, &c->link);
+	list_move(&all->cursor_pauses, &c->link);
 }
 
 /* An error of the load shows up when the cursor reads again. */
@@ -413,13 +412,11 @@ int part_cursor_require_synced(struct part_cursor *c, const struct part_reading 
 
 enum part_result part_cursor_open(struct part_cursor *c, struct part_reading *ret)
 {
-	enum part_result result;
 	int r;
 
 	clear(c, ret);
 	r = c->load ? PART_MISSED : open_log(part_cursor_ctx(c), c->part, &ret->why);
 	if (!r && c->flags & CURSOR_TO_COMMITTED)
 		r = confirm_end(part_cursor_ctx(c), c->part, &ret->why);
-	result = r ? fail(c, r, ret) : READ_END;
-	return result;
+	return r ? fail(c, r, ret) : READ_END;
 }

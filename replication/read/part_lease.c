@@ -75,10 +75,7 @@ void parts_lease_step(struct parts *all)
 	if (all->mono_ms < all->lease.release_ms)
 		return;
 	all->lease.release_ms = INT64_MAX;
-	LIST_FOREACH(pos, &all->replicas) {
-		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, link);
-
+	LIST_FOREACH_ENTRY(struct part_replica, pr, &all->replicas, link)
 		if (replica_end_leases(&pr->r))
 			part_replica_queue(pr);
-	}
 }

@@ -559,9 +559,8 @@ enum read_verdict part_bytes(struct read_ctx *rc, struct be_partition *p, uint64
 {
 	uint64_t end = end_pos_of(p);
 	struct plog_extent e;
-	int r;
+	int r = part_check_erasures(p);
 
-	r = part_check_erasures(p);
 	if (r || is_remote_pos(p, pos))
 		return r ?: part_remote_bytes(rc, p, pos, max_len, ret, ret_next);
 	if (p->erasures)

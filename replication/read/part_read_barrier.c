@@ -6,7 +6,6 @@
 #include "replication/read/part_barrier_impl.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* After replica.lag.time.max.ms without an update, either this replica is out of sync or nothing
@@ -182,10 +181,7 @@ void part_sure_update(struct part_replica *pr, bool has_risen)
 		    (a->barrier->is_status && is_reported(pr)))
 			barrier_wait_end(all, a);
 	}
-	if (part_is_sure(pr))
-		list_remove(&pr->unsure);
-	else if (list_is_empty(&pr->unsure))
-		list_put(&all->unsure, &pr->unsure);
+	list_set(&all->unsure, &pr->unsure, !part_is_sure(pr));
 }
 
 void part_sure_end(struct part_replica *pr)
@@ -247,8 +243,7 @@ int parts_make_sure(struct parts *all, const struct be_topic *t, bool is_status,
 	*q = (struct barrier){ .waiter.token = token, .left = 1, .is_status = is_status };
 	list_init(&q->waiter.link);
 	parts_await_lease(all, q);
-	LIST_FOREACH(pos, &all->unsure) {
-		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, unsure);
+	LIST_FOREACH_ENTRY(struct part_replica, pr, &all->unsure, unsure) {
 		const struct replica *r = &pr->r;
 
 		if (!is_covered(pr, t, is_status))

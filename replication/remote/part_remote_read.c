@@ -54,8 +54,7 @@ static struct parts *all_of(const struct part_remote *remote)
 
 static void touch(struct part_remote *remote)
 {
-	if (list_is_empty(&remote->link))
-		list_put(&all_of(remote)->remotes, &remote->link);
+	list_set(&all_of(remote)->remotes, &remote->link, true);
 	if (remote->part->replica)
 		part_replica_tend(remote->part->replica);
 }
@@ -141,9 +140,7 @@ static struct question *find(struct read_ctx *rc, const struct part_remote *remo
 {
 	struct question *found = NULL;
 
-	LIST_FOREACH(pos, &remote->requests) {
-		struct question *q = LIST_ENTRY(pos, struct question, link);
-
+	LIST_FOREACH_ENTRY(struct question, q, &remote->requests, link) {
 		if (!covers(q, l) || !is_fresh(rc, remote, q))
 			continue;
 		found = q;
@@ -206,12 +203,9 @@ static struct question *find_missed(const struct read_ctx *rc)
 {
 	if (rc->miss != MISS_REMOTE || !part_remote_is_active(rc->part))
 		return NULL;
-	LIST_FOREACH(pos, &rc->part->remote->requests) {
-		struct question *q = LIST_ENTRY(pos, struct question, link);
-
+	LIST_FOREACH_ENTRY(struct question, q, &rc->part->remote->requests, link)
 		if (q->query.id == rc->request_id && !q->is_done)
 			return q;
-	}
 	return NULL;
 }
 
@@ -232,12 +226,7 @@ bool part_remote_miss_is_cold(const struct read_ctx *rc)
 /* Resumes the waiters in the next round. */
 static void wake(struct part_remote *remote, struct question *q)
 {
-	while (!list_is_empty(&q->waiters)) {
-		struct list *w = q->waiters.next;
-
-		list_remove(w);
-		list_put(&all_of(remote)->turns, w);
-	}
+	list_put_all(&all_of(remote)->turns, &q->waiters);
 }
 
 static void finish(struct part_remote *remote, struct question *q)
@@ -354,15 +343,10 @@ void part_remote_step(struct parts *all, int64_t paused_ms)
 
 void part_remote_give_up(struct parts *all)
 {
-	LIST_FOREACH(pos, &all->remotes) {
-		struct part_remote *remote = LIST_ENTRY(pos, struct part_remote, link);
-
-		LIST_FOREACH(at, &remote->requests) {
-			struct question *q = LIST_ENTRY(at, struct question, link);
-
+	LIST_FOREACH_ENTRY(struct part_remote, remote, &all->remotes, link) {
+		LIST_FOREACH_ENTRY(struct question, q, &remote->requests, link)
 			if (!q->is_done)
 				give_up(remote, q);
-		}
 	}
 }
 
@@ -388,9 +372,7 @@ void part_remote_anew(struct be_partition *p)
 {
 	if (!p->remote)
 		return;
-	LIST_FOREACH(pos, &p->remote->requests) {
-		struct question *q = LIST_ENTRY(pos, struct question, link);
-
+	LIST_FOREACH_ENTRY(struct question, q, &p->remote->requests, link) {
 		q->due_ms = INT64_MIN;
 		q->tries = 0;
 	}
@@ -427,12 +409,9 @@ bool part_remote_is_slow(const struct be_partition *p)
 {
 	if (p->is_dormant)
 		return false;
-	LIST_FOREACH(pos, &p->remote->requests) {
-		const struct question *q = LIST_ENTRY(pos, struct question, link);
-
+	LIST_FOREACH_ENTRY(const struct question, q, &p->remote->requests, link)
 		if (q->is_slow && (!q->is_done || q->answer.err == -EHOSTUNREACH))
 			return true;
-	}
 	return p->topic->all->mono_ms < p->remote->fail_fast_ms;
 }
 
@@ -589,9 +568,7 @@ void part_on_response(struct be_partition *p, const struct query_answer *a, cons
 		take_view(remote, a, 0);
 		return;
 	}
-	LIST_FOREACH(pos, &remote->requests) {
-		struct question *q = LIST_ENTRY(pos, struct question, link);
-
+	LIST_FOREACH_ENTRY(struct question, q, &remote->requests, link) {
 		if (q->query.id != a->id || q->is_done)
 			continue;
 		take_response(remote, q, a, data, len);

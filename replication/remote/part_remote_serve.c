@@ -256,9 +256,8 @@ static void serve(struct part_replica *pr, struct remote_read *k)
 	struct parts *all = pr->part->topic->all;
 	struct read_ctx rc = { .may_block = k->may_block };
 	struct query_answer a = { 0 };
-	struct buf out;
+	struct buf out = { 0 };
 
-	buf_init(&out);
 	if (!can_serve(pr->part, &k->query)) {
 		a.err = -EAGAIN;
 		respond(pr->part, k, &a, &out);
@@ -305,7 +304,6 @@ void part_on_query(struct be_partition *p, uint32_t node, const struct query *l)
 	k->promised_end = p->replica->r.promised;
 	k->lease_ms = parts_hold_lease(all) ? INT64_MIN : all->lease.wanted_ms - LEASE_MS;
 	query_keep_key(&k->query, k->key);
-	list_init(&k->link);
 	list_put(&p->replica->queries, &k->link);
 	all->query_cnt++;
 	serve(p->replica, k);

@@ -48,11 +48,6 @@ struct feed_queue {
 	bool in_sync;
 };
 
-static struct parts *all_of(const struct part_replica *pr)
-{
-	return pr->part->topic->all;
-}
-
 static const struct replica_answer empty_response = { .epoch = REPLICA_NOTHING, .watermark = -1 };
 
 /* Finds where the follower's log diverges from the local one, for replica_on_fetch(). */
@@ -83,7 +78,7 @@ static int compare(struct part_replica *pr, const struct replica_fetch *f, int32
  * if nothing was appended since. */
 static int export_batches(struct part_replica *pr, int64_t offset, uint32_t max_len)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct plog *log = pr->part->log;
 	struct part_exported is = { .max_len = max_len,
 				    .serial = pr->serial,
@@ -111,7 +106,7 @@ static int export_batches(struct part_replica *pr, int64_t offset, uint32_t max_
  * it, so this one is reported as unfit. It truncates the record once another one leads. */
 static bool is_uncopyable(struct part_replica *pr, int64_t offset)
 {
-	const struct parts *all = all_of(pr);
+	const struct parts *all = parts_of(pr);
 
 	if (all->batches.len <= SCALED(EXPORT_LEN_MAX)) {
 		if (offset < pr->uncopyable_end && all->exported.next >= pr->uncopyable_end)
@@ -132,7 +127,7 @@ static bool is_uncopyable(struct part_replica *pr, int64_t offset)
 static int put_senders(struct part_replica *pr, bool may_restart, size_t batches_len,
 		       struct buf *out)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct plog *log = pr->part->log;
 	struct copy_reader reader;
 	int r = 0;
@@ -164,7 +159,7 @@ static bool is_limited(const struct part_replica *pr, const struct follower *f)
 /* Returns 0 for a throttled fetch. It stays pending, so the periodic check serves it again. */
 static uint32_t response_limit(const struct part_replica *pr, const struct follower *f)
 {
-	const struct part_events *events = &all_of(pr)->events;
+	const struct part_events *events = &parts_of(pr)->events;
 	int64_t len = is_limited(pr, f) ? events->may_move(events->ctx, f->fetch.node) : INT64_MAX;
 
 	return (uint32_t)MIN(len, (int64_t)RESPONSE_BYTES);
@@ -172,7 +167,7 @@ static uint32_t response_limit(const struct part_replica *pr, const struct follo
 
 static void count_sent(const struct part_replica *pr, const struct follower *to, size_t len)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	all->copies.out_bytes += len;
 	if (is_limited(pr, to))
@@ -183,12 +178,9 @@ static void count_sent(const struct part_replica *pr, const struct follower *to,
 
 static struct feed_queue *find_queue(const struct part_replica *pr, unsigned i)
 {
-	LIST_FOREACH(pos, &all_of(pr)->feed_queues) {
-		struct feed_queue *q = LIST_ENTRY(pos, struct feed_queue, link);
-
+	LIST_FOREACH_ENTRY(struct feed_queue, q, &parts_of(pr)->feed_queues, link)
 		if (q->node == pr->r.set.v[i].node && q->in_sync == pr->r.set.v[i].in_sync)
 			return q;
-	}
 	return NULL;
 }
 
@@ -206,7 +198,7 @@ static void enqueue(struct part_replica *pr, unsigned i)
 		q->node = pr->r.set.v[i].node;
 		q->in_sync = pr->r.set.v[i].in_sync;
 		list_init(&q->followers);
-		list_put(&all_of(pr)->feed_queues, &q->link);
+		list_put(&parts_of(pr)->feed_queues, &q->link);
 	}
 	to->pr = pr;
 	to->queue = q;
@@ -227,12 +219,9 @@ static void dequeue(struct follower *to)
 
 static struct feed_queue *find_ready_queue(const struct parts *all)
 {
-	LIST_FOREACH(pos, &all->feed_queues) {
-		struct feed_queue *q = LIST_ENTRY(pos, struct feed_queue, link);
-
+	LIST_FOREACH_ENTRY(struct feed_queue, q, &all->feed_queues, link)
 		if (all->events.has_room(all->events.ctx, q->node))
 			return q;
-	}
 	return NULL;
 }
 
@@ -269,7 +258,7 @@ static bool has_news(const struct part_replica *pr, unsigned i)
 
 static bool may_respond(const struct part_replica *pr, unsigned i)
 {
-	const struct part_events *events = &all_of(pr)->events;
+	const struct part_events *events = &parts_of(pr)->events;
 	const struct follower *to = &pr->followers[i];
 	const struct flight *last = flights_last(&to->flights);
 
@@ -293,7 +282,7 @@ static bool is_mere_update(const struct part_replica *pr, unsigned i)
 /* Defers the response that is due, if that is possible. */
 static bool defer(struct part_replica *pr, unsigned i)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	if (!pr->followers[i].fetch.is_unread || all->sends_updates || !is_mere_update(pr, i))
 		return false;
@@ -309,7 +298,7 @@ static bool is_patient(const struct part_replica *pr, unsigned i, size_t len)
 	const struct follower *to = &pr->followers[i];
 
 	return len && len <= PATIENT_BYTES && pr->r.syncs && pr->r.set.v[i].in_sync &&
-	       pr->plain_end <= to->fetch.end && all_of(pr)->exported.next == pr->r.end &&
+	       pr->plain_end <= to->fetch.end && parts_of(pr)->exported.next == pr->r.end &&
 	       flights_may_be_patient(&to->flights);
 }
 
@@ -325,7 +314,7 @@ static int put_flight(struct part_replica *pr, unsigned i, const struct replica_
 {
 	const struct replica_member *m = &pr->r.set.v[i];
 	struct follower *to = &pr->followers[i];
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct copy_reader reader;
 	struct flight f = { .end = all->exported.next,
 			    .last_epoch = -1,
@@ -359,7 +348,7 @@ static void on_responded(struct part_replica *pr, unsigned i, const struct repli
 	to->told_start = a->start;
 	to->owes_fetch |= !a->is_beside;
 	if (!flights_last(&to->flights))
-		to->told_ms = all_of(pr)->mono_ms;
+		to->told_ms = parts_of(pr)->mono_ms;
 	/* The fetch after a truncation or a restart of the log cannot be predicted. */
 	if (a->is_cut || (a->end < a->start && !a->is_beside) ||
 	    (len && put_flight(pr, i, a, has_senders)))
@@ -370,7 +359,7 @@ static void on_responded(struct part_replica *pr, unsigned i, const struct repli
 
 static void respond(struct part_replica *pr, unsigned i, struct replica_answer *a, bool has_turn)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	const struct replica_fetch f = next_fetch(&pr->followers[i]);
 	struct plog *log = pr->part->log;
 	/* If all records were deleted, the response carries only the log start. */
@@ -425,7 +414,7 @@ static void respond(struct part_replica *pr, unsigned i, struct replica_answer *
 static void serve_fetch(struct part_replica *pr, unsigned i, bool has_turn)
 {
 	WORK_ON_LOG(pr->part->log);
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct follower *to = &pr->followers[i];
 	const struct replica_fetch f = to->fetch;
 	int32_t own = f.last_epoch, cut_epoch = -1;
@@ -482,14 +471,14 @@ void part_feed_end(struct part_replica *pr)
 
 static void take_fetch(struct part_replica *pr, struct follower *to, const struct replica_fetch *f)
 {
-	const struct part_events *events = &all_of(pr)->events;
+	const struct part_events *events = &parts_of(pr)->events;
 	const struct replica_fetch old = to->fetch;
 
 	to->fetch = *f;
 	to->is_waiting = true;
-	to->is_matched = flights_on_fetch(&to->flights, f, pr->r.end, all_of(pr)->mono_us);
+	to->is_matched = flights_on_fetch(&to->flights, f, pr->r.end, parts_of(pr)->mono_us);
 	if (to->is_matched)
-		to->told_ms = all_of(pr)->mono_ms;
+		to->told_ms = parts_of(pr)->mono_ms;
 	if (to->is_matched && events->acknowledged)
 		events->acknowledged(events->ctx, f->node, to->flights.delay_us);
 	to->owes_fetch = flights_last(&to->flights);
@@ -535,8 +524,7 @@ void parts_feed_step(struct parts *all)
 		if (!q)
 			return;
 		to = LIST_ENTRY(q->followers.next, struct follower, turn);
-		list_remove(&q->link);
-		list_put(&all->feed_queues, &q->link);
+		list_move(&all->feed_queues, &q->link);
 		dequeue(to);
 		if (to->pr->part->log)
 			serve_fetch(to->pr, (unsigned)(to - to->pr->followers), true);
@@ -568,7 +556,7 @@ static bool needs_fetch(const struct part_replica *pr, unsigned i)
  */
 static void prompt(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	for (unsigned i = 0; i < pr->r.set.cnt; i++) {
 		bool is_overdue = all->mono_ms - pr->followers[i].told_ms >= FETCH_RETRY_MS;
@@ -595,7 +583,7 @@ bool part_feed_is_idle(const struct part_replica *pr)
 /* Whether the update for this follower can be delayed. */
 static bool may_delay(struct part_replica *pr, unsigned i)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	if (!is_mere_update(pr, i))
 		return false;
@@ -610,7 +598,7 @@ static bool may_delay(struct part_replica *pr, unsigned i)
 
 void part_feed_step(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct replica_proposal change;
 	bool is_late = false;
 

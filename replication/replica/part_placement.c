@@ -74,8 +74,7 @@ static void set_hosted(struct part_replica *pr, bool is_hosted)
 	if (!list_is_empty(&pr->hosted) && pr->is_hosted == is_hosted)
 		return;
 	pr->is_hosted = is_hosted;
-	list_remove(&pr->hosted);
-	list_put(is_hosted ? &all->hosted : &all->unhosted, &pr->hosted);
+	list_move(is_hosted ? &all->hosted : &all->unhosted, &pr->hosted);
 }
 
 static int make_remote(struct be_partition *p)

@@ -8,18 +8,12 @@
  * the responses. */
 #define RETRIES_MAX 1024U
 
-static struct parts *all_of(const struct part_replica *pr)
-{
-	return pr->part->topic->all;
-}
-
 void part_replica_touch(struct part_replica *pr)
 {
 	if (pr->is_queued)
 		list_remove(&pr->due);
 	pr->is_queued = false;
-	if (list_is_empty(&pr->due))
-		list_put(&all_of(pr)->replicas_due, &pr->due);
+	list_set(&parts_of(pr)->replicas_due, &pr->due, true);
 }
 
 void part_replica_queue(struct part_replica *pr)
@@ -27,18 +21,17 @@ void part_replica_queue(struct part_replica *pr)
 	if (!list_is_empty(&pr->due))
 		return;
 	pr->is_queued = true;
-	list_put(&all_of(pr)->replicas_queued, &pr->due);
+	list_put(&parts_of(pr)->replicas_queued, &pr->due);
 }
 
 void part_replica_tend(struct part_replica *pr)
 {
-	if (list_is_empty(&pr->tended))
-		list_put(&all_of(pr)->replicas_tended, &pr->tended);
+	list_set(&parts_of(pr)->replicas_tended, &pr->tended, true);
 }
 
 bool part_replica_may_retry(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 
 	if (all->retry_cnt == RETRIES_MAX)
 		return false;
@@ -51,10 +44,7 @@ bool part_replica_may_retry(struct part_replica *pr)
 
 void parts_let_go(struct parts *all)
 {
-	LIST_FOREACH_SAFE(pos, tmp, &all->held) {
-		list_remove(pos);
-		list_put(&all->turns, pos);
-	}
+	list_put_all(&all->turns, &all->held);
 }
 
 void parts_on_drained(struct parts *all)
@@ -71,7 +61,6 @@ int waiter_put(struct list *waiters, struct completion *token)
 	if (!w)
 		return 0;
 	w->token = token;
-	list_init(&w->link);
 	list_put(waiters, &w->link);
 	return -EINPROGRESS;
 }

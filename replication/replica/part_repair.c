@@ -42,11 +42,6 @@
 /* Maximum size of the batches in one response, unless a single batch is larger. */
 #define RESPONSE_BYTES ((size_t)512 * KIB)
 
-static struct parts *all_of(const struct part_replica *pr)
-{
-	return pr->part->topic->all;
-}
-
 /* ---- Fitness ---- */
 
 enum part_unfit part_unfit(const struct be_partition *p)
@@ -86,12 +81,9 @@ struct be_partition *parts_next_tended(struct parts *all, const struct be_partit
 
 void parts_tend_unfit(struct parts *all)
 {
-	LIST_FOREACH(pos, &all->hosted) {
-		struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, hosted);
-
+	LIST_FOREACH_ENTRY(struct part_replica, pr, &all->hosted, hosted)
 		if (part_unfit(pr->part))
 			part_replica_tend(pr);
-	}
 }
 
 void parts_count_unfit(const struct parts *all, unsigned cnts[static PART_STALLED + 1])
@@ -136,7 +128,7 @@ bool part_is_beyond_repair(const struct be_partition *p)
 static bool pause_is_over(struct part_replica *pr, int64_t max_ms)
 {
 	struct replica_repair *rp = &pr->repair;
-	int64_t now_ms = all_of(pr)->mono_ms;
+	int64_t now_ms = parts_of(pr)->mono_ms;
 
 	if (!rp->retry_ms) {
 		rp->pause_ms = backoff_next_ms(rp->pause_ms, RETRY_MS, max_ms);
@@ -169,7 +161,7 @@ void part_reopen_step(struct part_replica *pr)
 void part_repair_on_opened(struct part_replica *pr)
 {
 	pr->repair = (struct replica_repair){ 0 };
-	store_find_missing(all_of(pr)->store, pr->part->log);
+	store_find_missing(parts_of(pr)->store, pr->part->log);
 }
 
 /* ---- A corrupt tail ---- */
@@ -207,7 +199,7 @@ bool part_may_drop_records(struct part_replica *pr)
 	if (!self->in_sync || (self->is_marked && !self->has_synced))
 		return true;
 	if (pr->repair.lost_incarnation != r->incarnation)
-		all_of(pr)->has_lost = true;
+		parts_of(pr)->has_lost = true;
 	pr->repair.lost_incarnation = r->incarnation;
 	return false;
 }
@@ -222,7 +214,7 @@ int part_cut_damaged(struct part_replica *pr, int32_t epoch, int64_t offset)
 		return -EAGAIN;
 	PRE(!replica_leads(&pr->r) && !pr->part->has_sequences);
 	part_note_visible(pr->part);
-	r = store_cut_damaged(all_of(pr)->store, log, epoch, offset);
+	r = store_cut_damaged(parts_of(pr)->store, log, epoch, offset);
 	if (r)
 		return r;
 	LOG_AT(LOG_WARN, log->dir, 0,
@@ -281,7 +273,7 @@ int part_purged_end(struct be_partition *p, int64_t offset, int64_t *ret)
 static void request(struct part_replica *pr, int64_t offset)
 {
 	struct replica_repair *rp = &pr->repair;
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	uint32_t node;
 
 	if (rp->tries && offset == rp->asked && all->mono_ms - rp->asked_ms < RETRY_MS)
@@ -305,7 +297,7 @@ static void request(struct part_replica *pr, int64_t offset)
 /* No replica serves deleted records, and the log start cannot move into corruption. */
 static int64_t next_lack(struct part_replica *pr)
 {
-	struct store *store = all_of(pr)->store;
+	struct store *store = parts_of(pr)->store;
 	struct plog *log = pr->part->log;
 	int64_t start = MAX(part_view(pr->part)->start, pr->corrupt_start), offset;
 
@@ -316,7 +308,7 @@ static int64_t next_lack(struct part_replica *pr)
 
 void part_repair_step(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct plog *log = pr->part->log;
 	int64_t offset;
 
@@ -346,7 +338,7 @@ static void on_refusal(struct part_replica *pr, uint32_t node)
 {
 	const struct replica_set *set = &pr->r.set;
 	struct replica_repair *rp = &pr->repair;
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct plog *log = pr->part->log;
 	bool is_last = true;
 
@@ -373,11 +365,10 @@ void part_on_repair(struct be_partition *p, uint32_t node, const void *batches, 
 {
 	struct parts *all = p->topic->all;
 	struct plog *log = p->log;
-	int64_t offset;
 	bool is_value;
 	int r;
+	int64_t offset = p->replica && log ? store_lacks(all->store, log) : -1;
 
-	offset = p->replica && log ? store_lacks(all->store, log) : -1;
 	if (offset < 0)
 		return;
 	if (len == PART_REFUSAL_LEN) {
@@ -456,7 +447,7 @@ void part_on_repair_query(struct be_partition *p, uint32_t node, int64_t offset,
 {
 	struct parts *all = p->topic->all;
 	struct read_ctx rc = { .may_block = true };
-	struct buf b;
+	struct buf b = { 0 };
 	bool lags;
 	int r;
 
@@ -465,7 +456,6 @@ void part_on_repair_query(struct be_partition *p, uint32_t node, int64_t offset,
 	lags = tombstones_await(all->store, p->log, purged_end);
 	if (lags && !part_is_beyond_repair(p))
 		return;
-	buf_init(&b);
 	/* Blocking is acceptable, because repair requests are small and rare. */
 	r = lags ? -ENODATA : export_committed(&rc, p, offset, &b);
 	r = r ?: announce_purge(p, node, offset, &b);

@@ -22,11 +22,6 @@
 /* The size of part_replica.ends. */
 #define END_CNT 32U
 
-static struct parts *all_of(const struct part_replica *pr)
-{
-	return pr->part->topic->all;
-}
-
 /* ---- The view ---- */
 
 static void remember_end(struct part_replica *pr)
@@ -44,8 +39,6 @@ static void remember_end(struct part_replica *pr)
 /* Finds the position of an offset, using the recent log ends if possible. */
 static int find_pos(struct part_replica *pr, int64_t offset, uint64_t *ret)
 {
-	int r;
-
 	if (offset == pr->part->log->next_offset) {
 		*ret = pr->part->log->end_pos;
 		return 0;
@@ -56,15 +49,14 @@ static int find_pos(struct part_replica *pr, int64_t offset, uint64_t *ret)
 		*ret = pr->ends[i].pos;
 		return 0;
 	}
-	r = plog_offset_to_pos(pr->part->log, offset, ret);
-	return r;
+	return plog_offset_to_pos(pr->part->log, offset, ret);
 }
 
 /* Calls on_open when the view's end becomes authoritative, so that consumers positioned past it
  * learn that records were lost. Returns whether that has just happened. */
 static bool notify_settled(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	bool was = pr->was_settled;
 
 	if (!part_end_is(pr->part, END_SETTLED))
@@ -96,14 +88,14 @@ void part_replica_show(struct part_replica *pr)
 	/* Readers use this byte position without a further check. */
 	ERGO(has_risen, pr->visible_pos <= p->log->end_pos);
 	pr->visible = MAX(pr->visible, to);
-	all_of(pr)->has_unsaved |= has_risen;
+	parts_of(pr)->has_unsaved |= has_risen;
 	p->log->watermark = MAX(pr->visible, p->log->start_offset);
 	p->log->is_unconfirmed &= !pr->is_current && !part_is_led(p);
 	part_source_step(pr);
 	is_settled = notify_settled(pr);
 	part_sure_update(pr, has_risen);
 	if (has_risen || is_settled)
-		all_of(pr)->events.on_risen(all_of(pr)->events.ctx, p, true);
+		parts_of(pr)->events.on_risen(parts_of(pr)->events.ctx, p, true);
 }
 
 void part_report_log(struct part_replica *pr)
@@ -131,7 +123,7 @@ bool part_replica_acknowledge(struct part_replica *pr, enum part_until until, in
 
 static void begin_sync(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	int r;
 
 	if (pr->is_syncing)
@@ -193,8 +185,8 @@ static bool is_ready_to_fetch(struct part_replica *pr)
 {
 	struct plog *log = pr->part->log;
 
-	if (!store_prepare_cut(all_of(pr)->store, log, pr->cut_offset) ||
-	    !store_prepare_import(all_of(pr)->store, log))
+	if (!store_prepare_cut(parts_of(pr)->store, log, pr->cut_offset) ||
+	    !store_prepare_import(parts_of(pr)->store, log))
 		return false;
 	pr->cut_offset = INT64_MAX;
 	return !part_is_backlogged(pr->part) && part_prefetch_last_epoch(pr);
@@ -210,14 +202,14 @@ static bool is_unread(struct part_replica *pr)
 	    !list_is_empty(&p->feeds) || !list_is_empty(&p->fetchers) ||
 	    !list_is_empty(&pr->queries) || p->key_watches || p->topic->queues ||
 	    p->topic->internal || p->topic->tiering)
-		pr->read_ms = all_of(pr)->mono_ms;
+		pr->read_ms = parts_of(pr)->mono_ms;
 	pr->read_bytes = p->bytes_out;
-	return all_of(pr)->mono_ms - pr->read_ms >= READ_MS;
+	return parts_of(pr)->mono_ms - pr->read_ms >= READ_MS;
 }
 
 void part_replica_on_reader(struct part_replica *pr)
 {
-	pr->read_ms = all_of(pr)->mono_ms;
+	pr->read_ms = parts_of(pr)->mono_ms;
 	if (!pr->told_unread)
 		return;
 	pr->told_unread = false;
@@ -227,7 +219,7 @@ void part_replica_on_reader(struct part_replica *pr)
 
 static void send_fetch(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct replica_fetch f;
 	int32_t last;
 
@@ -251,7 +243,7 @@ void part_replica_on_cut(struct part_replica *pr)
 {
 	struct plog *log = pr->part->log;
 
-	all_of(pr)->copies.truncations++;
+	parts_of(pr)->copies.truncations++;
 	pr->end_cnt = 0;
 	pr->uncopyable_end = 0;
 	remember_end(pr);
@@ -261,12 +253,12 @@ void part_replica_on_cut(struct part_replica *pr)
 	pr->visible = log->watermark = log->next_offset;
 	pr->visible_pos = log->end_pos;
 	pr->was_settled = false;
-	all_of(pr)->has_unsaved = true;
+	parts_of(pr)->has_unsaved = true;
 }
 
 static int truncate_log(struct part_replica *pr, int64_t to)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct plog *log = pr->part->log;
 	int64_t end = log->next_offset;
 	int r;
@@ -304,22 +296,22 @@ static int restart_log(struct part_replica *pr, const struct replica_answer *a, 
 	       (long long)log->next_offset,
 	       a->cut_epoch == REPLICA_REBUILD ? "has lost later tombstones and " : "",
 	       (long long)a->start);
-	r = senders_len ? store_restart_sequences(all_of(pr)->store, log, a->start, senders,
+	r = senders_len ? store_restart_sequences(parts_of(pr)->store, log, a->start, senders,
 						  senders_len)
 			: 0;
 	/* New replicas share a checkpoint, which send_fetch() writes. */
 	if (!r && a->start && !log->next_offset)
-		r = store_restart_log_soon(all_of(pr)->store, log, a->start, a->start_pos);
+		r = store_restart_log_soon(parts_of(pr)->store, log, a->start, a->start_pos);
 	else if (!r)
-		r = store_restart_log(all_of(pr)->store, log, a->start, a->start_pos);
+		r = store_restart_log(parts_of(pr)->store, log, a->start, a->start_pos);
 	if (r)
 		return r;
-	all_of(pr)->copies.truncations++;
+	parts_of(pr)->copies.truncations++;
 	pr->end_cnt = 0;
 	pr->part->was_truncated = true;
 	pr->visible = 0;
 	pr->visible_pos = 0;
-	all_of(pr)->has_unsaved = true;
+	parts_of(pr)->has_unsaved = true;
 	remember_end(pr);
 	part_report_log(pr);
 	return copy_mark_set(log, (struct copy_mark){ 0 }, true);
@@ -356,7 +348,7 @@ int part_replica_raise_start(struct part_replica *pr, int64_t to)
 	pr->corrupt_start = r == -EIO ? start.offset : 0;
 	if (r)
 		return r;
-	r = store_raise_starts(all_of(pr)->store, &start, 1, completion_id(&pr->read_wait.done));
+	r = store_raise_starts(parts_of(pr)->store, &start, 1, completion_id(&pr->read_wait.done));
 	replica_wait_begin(pr, r);
 	if (r && r != -EINPROGRESS)
 		return r;
@@ -368,7 +360,7 @@ int part_replica_raise_start(struct part_replica *pr, int64_t to)
 static int import(struct part_replica *pr, const void *data, size_t senders_len, size_t len)
 {
 	const uint8_t *batches = (const uint8_t *)data + senders_len;
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct plog *log = pr->part->log;
 	int r = part_before_import(pr->part, log->next_offset);
 
@@ -387,7 +379,7 @@ static int import(struct part_replica *pr, const void *data, size_t senders_len,
 static int apply_response(struct part_replica *pr, const struct replica_answer *a, const void *data,
 			  size_t len)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	struct plog *log = pr->part->log;
 	int32_t last = -1, epoch;
 	int64_t own_end = log->next_offset, to;
@@ -498,7 +490,7 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 		part_replica_on_full(pr);
 	/* A full disk has been logged already. */
 	if (r && r != -EAGAIN && r != pr->told_err &&
-	    !(disk_is_full(r) && store_check_space(all_of(pr)->store)))
+	    !(disk_is_full(r) && store_check_space(parts_of(pr)->store)))
 		LOG_AT(LOG_ERROR, p->log->dir, r,
 		       "cannot append records fetched from broker %u%s%s", node,
 		       r == -EIO && *p->log->fault ? ": " : "", r == -EIO ? p->log->fault : "");
@@ -510,7 +502,7 @@ void part_on_records(struct be_partition *p, uint32_t node, const struct replica
 	 */
 	if (replica_wants_sync(&pr->r))
 		part_report_log(pr);
-	if (!store_is_start_saved(all_of(pr)->store, p->log))
+	if (!store_is_start_saved(parts_of(pr)->store, p->log))
 		pr->asked_ms = INT64_MIN;
 	else if (!a->is_beside && !defers_fetch(pr, a))
 		send_fetch(pr);
@@ -532,7 +524,7 @@ bool part_follow_is_idle(const struct part_replica *pr)
 
 static void follow(struct part_replica *pr)
 {
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	int64_t end = pr->part->log->next_offset;
 	int32_t last;
 
@@ -560,7 +552,7 @@ void part_replica_step(struct part_replica *pr)
 		list_remove(&pr->late);
 	part_remote_tend(pr->part);
 	part_reopen_step(pr);
-	if (!pr->part->log || all_of(pr)->is_rejoining) {
+	if (!pr->part->log || parts_of(pr)->is_rejoining) {
 		part_sure_update(pr, false);
 		part_query_step(pr);
 		part_send_step(pr);
@@ -634,8 +626,8 @@ void part_replica_opened(struct be_partition *p)
 	 * until the other brokers know of the loss. */
 	if (log->has_lost) {
 		log->has_lost = false;
-		all_of(pr)->has_torn_log = true;
-		all_of(pr)->has_lost |= log->is_damaged;
+		parts_of(pr)->has_torn_log = true;
+		parts_of(pr)->has_lost |= log->is_damaged;
 		pr->r.incarnation = 0;
 		if (replica_leads(&pr->r))
 			pr->r.set.leader = 0;
@@ -702,11 +694,11 @@ static void update_blank(struct part_replica *pr)
 
 	for (unsigned i = 0; i < s->cnt; i++)
 		is_marked |= s->v[i].node == pr->r.self && s->v[i].in_sync && s->v[i].is_marked;
-	pr->is_blank = is_marked && (was || all_of(pr)->is_new);
-	all_of(pr)->has_unsaved |= was != pr->is_blank;
+	pr->is_blank = is_marked && (was || parts_of(pr)->is_new);
+	parts_of(pr)->has_unsaved |= was != pr->is_blank;
 	/* Save the change now, for the next run. */
 	if (was && !pr->is_blank)
-		all_of(pr)->saved_ms = 0;
+		parts_of(pr)->saved_ms = 0;
 	if (pr->is_blank && !was && !s->leader && part_insync_cnt(s) == 1)
 		LOG_AT(LOG_WARN, pr->part->topic->name, 0,
 		       "partition %u is offline: its only in-sync replica is in this broker's "
@@ -719,7 +711,7 @@ int part_replica_apply(struct part_replica *pr, uint64_t incarnation, const stru
 {
 	const struct replica_set old = pr->r.set;
 	struct be_partition *p = pr->part;
-	struct parts *all = all_of(pr);
+	struct parts *all = parts_of(pr);
 	bool may_lead = s->leader == pr->r.self;
 	struct follower *followers = may_lead ? calloc(s->cnt, sizeof(*followers)) : NULL;
 	struct replica_peer *peers = may_lead ? calloc(s->cnt, sizeof(*peers)) : NULL;

@@ -165,6 +165,11 @@ struct part_replica {
 	int64_t used_ms;		  /* of the last part_wake() or processing */
 };
 
+static inline struct parts *parts_of(const struct part_replica *pr)
+{
+	return pr->part->topic->all;
+}
+
 /* A fetch or its response may be lost, so one side retries after this long. */
 #define FETCH_RETRY_MS 1000
 /* The interval at which timeouts are checked. */

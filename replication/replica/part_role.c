@@ -71,11 +71,8 @@ bool part_is_current(const struct be_partition *p)
 
 bool parts_are_current(const struct parts *all)
 {
-	LIST_FOREACH(pos, &all->hosted) {
-		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, hosted);
-
+	LIST_FOREACH_ENTRY(const struct part_replica, pr, &all->hosted, hosted)
 		if (pr->r.set.leader && !part_is_current(pr->part))
 			return false;
-	}
 	return true;
 }

@@ -78,8 +78,7 @@ static void inspect_some(struct parts *all, struct list *replicas)
 		struct part_replica *pr = LIST_ENTRY(replicas->next, struct part_replica, hosted);
 
 		is_done = &pr->hosted == last;
-		list_remove(&pr->hosted);
-		list_put(replicas, &pr->hosted);
+		list_move(replicas, &pr->hosted);
 		if (!is_idle(pr)) {
 			part_replica_tend(pr);
 			continue;

@@ -82,8 +82,7 @@ static void encode(struct parts *all, struct buf *b)
 	buf_put_le32(b, 1);
 	buf_put_le32(b, 0);
 	all->saved_cnt = 0;
-	LIST_FOREACH(pos, &all->hosted) {
-		const struct part_replica *pr = LIST_ENTRY(pos, struct part_replica, hosted);
+	LIST_FOREACH_ENTRY(const struct part_replica, pr, &all->hosted, hosted) {
 		/* A log that is still being recovered keeps the watermark that it had. */
 		int64_t visible =
 			pr->part->opening ? MAX(part_kept_find(pr->part), 0) : pr->visible;
@@ -223,7 +222,7 @@ bool parts_is_keeping(const struct parts *all)
 
 void parts_keep(struct parts *all)
 {
-	struct buf b;
+	struct buf b = { 0 };
 	int r;
 
 	if (!has_news(all))
@@ -233,7 +232,6 @@ void parts_keep(struct parts *all)
 		all->saved_ms = 0;
 		return;
 	}
-	buf_init(&b);
 	encode(all, &b);
 	r = buf_err(&b);
 	if (!r)

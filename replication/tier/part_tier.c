@@ -128,8 +128,7 @@ void part_tier_defer(struct be_partition *p)
 	struct parts *all = p->topic->all;
 
 	tier_cache_waiters(all->cache);
-	if (list_is_empty(&p->tier->link))
-		list_put(&all->deferred, &p->tier->link);
+	list_set(&all->deferred, &p->tier->link, true);
 }
 
 void parts_tier_step(struct parts *all)

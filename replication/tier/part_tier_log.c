@@ -8,8 +8,6 @@
 #include "store/replica/copy.h"
 #include "store/replica/sequences_log.h"
 
-#include <stdio.h>
-
 /* On a bucket mount, the log is empty and starts at the extent's end, so all records are cold. */
 static void follow_extent(struct be_partition *p, const struct tier_extent *e)
 {

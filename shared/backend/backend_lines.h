@@ -7,8 +7,6 @@
 #include "lib/base/word.h"
 #include "shared/backend/backend.h"
 
-struct be_group;
-
 /* These check the syntax of the start of a line (lib/base/line_start.h). They fail with -EINVAL and
  * why if no further bytes can make the line valid, or with -ENOMEM. */
 int be_config_check_start(bool is_of_group, struct word start, struct be_why *why);

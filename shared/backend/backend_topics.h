@@ -7,8 +7,6 @@
 #include "lib/base/acl.h"
 #include "shared/backend/backend.h"
 
-struct be_group;
-
 /* Find a topic by name or serial, or the next one in name order ("" for the first). Return NULL if
  * there is none. */
 struct be_topic *host_topic_find(struct host *host, const char *name);

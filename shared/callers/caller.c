@@ -26,9 +26,8 @@ void caller_fini(struct caller *c)
 
 struct caller *caller_find(int32_t tid)
 {
-	TABLE_FOREACH(pos, &callers, (uint32_t)tid) {
+	TABLE_FOREACH(pos, &callers, (uint32_t)tid)
 		if (pos->hash == (uint32_t)tid)
 			return CONTAINER_OF(pos, struct caller, link);
-	}
 	return NULL;
 }

@@ -25,10 +25,9 @@ static struct {
 
 const struct label *labels_find(int32_t pid)
 {
-	TABLE_FOREACH(pos, &all.by_pid, (uint32_t)pid) {
+	TABLE_FOREACH(pos, &all.by_pid, (uint32_t)pid)
 		if (pos->hash == (uint32_t)pid)
 			return CONTAINER_OF(pos, struct label, by_pid);
-	}
 	return NULL;
 }
 
@@ -38,10 +37,9 @@ bool labels_has_ancestor(const struct label *l, int32_t pid)
 
 	if (!other || other->user != l->user || other->key.client_id != l->key.client_id)
 		return false;
-	for (unsigned i = 0; i < l->ancestor_cnt; i++) {
+	for (unsigned i = 0; i < l->ancestor_cnt; i++)
 		if (l->ancestors[i] == other->key.process)
 			return true;
-	}
 	return false;
 }
 
@@ -100,9 +98,7 @@ void labels_free_idle(void)
 
 static bool evict(const struct fs *fs, label_pid_check *must_stay, struct label_user *u)
 {
-	LIST_FOREACH(pos, &u->idle) {
-		struct label *l = LIST_ENTRY(pos, struct label, idle_link);
-
+	LIST_FOREACH_ENTRY(struct label, l, &u->idle, idle_link) {
 		if (must_stay(fs, l->pid))
 			continue;
 		label_free(l);
@@ -119,9 +115,7 @@ static bool make_space(const struct fs *fs, label_pid_check *must_stay, struct l
 		return false;
 	if (all.by_key.cnt < LABELS_MAX)
 		return true;
-	LIST_FOREACH(pos, &all.users) {
-		struct label_user *other = LIST_ENTRY(pos, struct label_user, link);
-
+	LIST_FOREACH_ENTRY(struct label_user, other, &all.users, link) {
 		// NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed user has left the list.
 		if (other->idle_cnt > u->idle_cnt)
 			u = other;
@@ -144,7 +138,6 @@ static struct label_user *get_user(uint32_t uid)
 		return NULL;
 	u->uid = uid;
 	list_init(&u->idle);
-	list_init(&u->link);
 	list_put(&all.users, &u->link);
 	return u;
 }

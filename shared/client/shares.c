@@ -136,7 +136,6 @@ void seats_enter(struct seats *all, struct conn_seat *s, int fd)
 		all->stranger_cnt--;
 		reporter_count(GATEWAY_REJECTED, "because too many clients have not logged in");
 	}
-	list_init(&s->link);
 	list_put(&all->strangers, &s->link);
 	all->stranger_cnt++;
 	pthread_mutex_unlock(&all->users.lock);

@@ -120,8 +120,6 @@ int mending_new(struct plog *p, struct mending **ret)
 		seg->base_offset < refetch->purged_end && refetch->next < segment_end(p, seg);
 	m->seg = m->is_refetch ? p->segs[plog_seg_of_offset(p, refetch->next)] : seg;
 	segment_ref(m->seg);
-	buf_init(&m->meta);
-	buf_init(&m->values);
 	rewrite_init(&m->w, p);
 	m->rule = (struct clean_rule){ .map = &m->no_keys, .last_offset = -1 };
 	*ret = m;

@@ -318,11 +318,8 @@ static int64_t advance(struct store *s, struct plog *p)
 
 int64_t store_lacks(struct store *s, struct plog *p)
 {
-	int64_t offset;
-
 	if (!p->is_damaged || s->failed)
 		return -1;
 	STORE_MAY_BLOCK(s);
-	offset = advance(s, p);
-	return offset;
+	return advance(s, p);
 }

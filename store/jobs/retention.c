@@ -301,7 +301,6 @@ int store_raise_starts(struct store *s, const struct store_start *starts, unsign
 						     .offset = starts[i].offset,
 						     .pos = starts[i].pos,
 						     .note = note };
-			list_init(&a->link);
 			list_put(&asks, &a->link);
 		}
 		err = a ? 0 : -ENOMEM;

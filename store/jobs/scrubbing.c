@@ -1,11 +1,7 @@
-#include "lib/base/clock.h"
-#include "lib/base/log.h"
 #include "store/jobs/repair_schedule.h"
 #include "store/log/plog_impl.h"
 #include "store/log/scrub.h"
 #include "store/store_impl.h"
-
-#include <stdlib.h>
 
 /* Pause between two slices, which leaves the disk to other requests. */
 #define PAUSE_MS 100

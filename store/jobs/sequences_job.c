@@ -80,8 +80,7 @@ static void release(struct snapshotting *sn, struct part *part, int err)
 	if (err)
 		LOG_AT(LOG_WARN, part->plog->dir, err, "cannot save producer sequences");
 	if (!err && part->sequences_offset < removal_end(sn->store, part)) {
-		list_remove(&part->sequences_link);
-		list_put(&sn->queue, &part->sequences_link);
+		list_move(&sn->queue, &part->sequences_link);
 	} else if (part->raise == R_SEQUENCES) {
 		raise_step(sn->store, part);
 	}

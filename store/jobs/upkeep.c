@@ -6,7 +6,6 @@
 #include "store/log/plog_impl.h"
 #include "store/store_impl.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 static uint64_t reserve_bytes(const struct store *s)

@@ -102,8 +102,7 @@ void backlog_tick(struct backlog *b)
 
 		if (b->outs[i].seg)
 			continue;
-		list_remove(&part->dirty_link);
-		list_put(&b->dirty, &part->dirty_link);
+		list_move(&b->dirty, &part->dirty_link);
 		/* One log must not occupy all helper threads. */
 		if (part->syncing || part->out_bytes)
 			continue;

@@ -7,8 +7,6 @@
 #include "store/log/rewrite.h"
 
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum cleaner_state { K_MAP, K_LOOK, K_WRITE, K_SYNC, K_DIR, K_EMPTY, K_END };

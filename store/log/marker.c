@@ -135,11 +135,9 @@ static int check_marker(struct plog *p, struct marker m, struct plog_open_report
 static int check_markers(struct plog *p, struct plog_open_report *report)
 {
 	bool has_removed = false;
-	struct buf markers;
-	int r;
+	struct buf markers = { 0 };
+	int r = disk_list(p->disk, p->dir, on_name, &markers);
 
-	buf_init(&markers);
-	r = disk_list(p->disk, p->dir, on_name, &markers);
 	for (size_t at = 0; r >= 0 && at < markers.len; at += sizeof(struct marker)) {
 		struct marker m;
 

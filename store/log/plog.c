@@ -5,8 +5,6 @@
 #include "store/log/staged.h"
 
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* A debt is described at the latest when it has grown to this: a quarter of what `cat` reads at

@@ -5,7 +5,6 @@
 #include "store/log/stored_run.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 /* What it costs to find a batch, in records decoded. */
 #define FIND_WORK 64U

@@ -55,7 +55,6 @@ struct recovery {
 	uint64_t end_pos;
 	uint64_t meta_end, data_end; /* of the segment that is looked at */
 	uint64_t meta_size, data_size;
-	int64_t owed_records; /* described anew at the end of it */
 	bool dir_changed;
 };
 

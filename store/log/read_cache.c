@@ -31,8 +31,7 @@ static void move(struct read_cache *c, struct cache_entry *e, bool is_spent, str
 	e->is_spent = is_spent;
 	if (place == &e->link)
 		return;
-	list_remove(&e->link);
-	list_put(place, &e->link);
+	list_move(place, &e->link);
 }
 
 struct cache_entry *read_cache_newest(const struct read_cache *c)

@@ -10,7 +10,6 @@
  * one store says which counts; and nothing counts while `incarnation` is 0, or not the one that the
  * checkpoint tells. Where anything does not fit, the start is that after a stop of the machine.
  */
-#include "lib/base/log.h"
 #include "store/store_impl.h"
 
 #include <stdatomic.h>

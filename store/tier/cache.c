@@ -602,8 +602,7 @@ struct tier_memo *tier_cache_memo(struct tier_cache *c, const void *key, size_t 
 		c->memo_cnt++;
 	}
 	n->used_ms = c->now_ms;
-	list_remove(&n->link);
-	list_put(&c->memos, &n->link);
+	list_move(&c->memos, &n->link);
 	return &CONTAINER_OF(n, struct memo, node)->memo;
 }
 

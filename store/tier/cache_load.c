@@ -21,8 +21,7 @@ void tier_item_move(struct tier_cache *c, struct tier_item *it, enum item_state 
 		it->since_ms = c->now_ms;
 	it->state = state;
 	it->node.used_ms = c->now_ms;
-	list_remove(&it->node.link);
-	list_put(&c->items[state], &it->node.link);
+	list_move(&c->items[state], &it->node.link);
 }
 
 void tier_item_set_cost(struct tier_cache *c, struct tier_item *it, size_t cost)

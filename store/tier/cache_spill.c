@@ -47,8 +47,7 @@ static void slot_move(struct tier_cache *c, struct tier_slot *s, struct list *to
 	s->is_passed = to == &c->spill.passed;
 	c->spill.passed_cnt += s->is_passed;
 	s->node.used_ms = c->now_ms;
-	list_remove(&s->node.link);
-	list_put(to, &s->node.link);
+	list_move(to, &s->node.link);
 }
 
 static void slot_clear(struct tier_cache *c, struct tier_slot *s)

@@ -180,10 +180,9 @@ int tier_manifest_decode(uint64_t seed, const struct tier_ref *ref, const void *
 {
 	struct tier_entry origin = { .level = TIER_LEVEL_MAX };
 	struct tier_manifest m = { 0 };
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 	int r = 0;
 
-	cur_init(&c, data, len);
 	if (len != ref->len || hash_xxh3_seed(data, len, seed) != ref->hash ||
 	    cur_get_le32(&c) != MANIFEST_MAGIC)
 		return -EBADMSG;

@@ -250,14 +250,11 @@ static bool is_paused(const struct commit_target *t)
 enum commit_result commit_search(struct commit_target *t, int64_t *budget,
 				 struct commit_failure *ret)
 {
-	enum commit_result result;
-
 	if (!t->is_in_doubt || is_complete(t))
 		return COMMIT_DONE;
 	if (is_paused(t))
 		return COMMIT_WAITING;
-	result = search(t, budget, ret);
-	return result;
+	return search(t, budget, ret);
 }
 
 /* ---- Windows ---- */
@@ -452,8 +449,7 @@ static enum commit_result advance_targets(struct commit *c, int64_t *budget,
 			*budget = COMMIT_UNLIMITED;
 		if (is_reading || (result != COMMIT_DONE && *budget <= 0))
 			break;
-		list_remove(&t->link);
-		list_put(&c->targets, &t->link);
+		list_move(&c->targets, &t->link);
 	}
 	return worst;
 }

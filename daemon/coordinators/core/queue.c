@@ -2,7 +2,6 @@
 
 #include "lib/base/array.h"
 #include "lib/base/clock.h"
-#include "lib/base/fund.h"
 #include "lib/base/time/backoff.h"
 
 #include <stdlib.h>
@@ -513,9 +512,7 @@ void queue_reject(struct queue_entry *e, const char *reason, size_t reason_len)
 
 void queue_holder_move(struct queue_holder *from, struct queue_holder *to)
 {
-	LIST_FOREACH(pos, &from->leases) {
-		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
-
+	LIST_FOREACH_ENTRY(struct queue_entry, e, &from->leases, of_holder) {
 		e->holder = to;
 		if (to->name)
 			store(e);
@@ -528,8 +525,7 @@ void queue_holder_move(struct queue_holder *from, struct queue_holder *to)
 static void set_holder(struct queue_entry *e, struct queue_holder *h)
 {
 	e->holder->cnt--;
-	list_remove(&e->of_holder);
-	list_put(&h->leases, &e->of_holder);
+	list_move(&h->leases, &e->of_holder);
 	e->holder = h;
 	h->cnt++;
 }
@@ -670,8 +666,7 @@ const struct queue_entry *queue_next_dead(struct queue *q)
 
 	if (list_is_empty(&q->dead))
 		return NULL;
-	list_remove(first);
-	list_put(&q->dead, first);
+	list_move(&q->dead, first);
 	return LIST_ENTRY(first, struct queue_entry, link);
 }
 

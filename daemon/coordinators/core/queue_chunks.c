@@ -66,8 +66,7 @@ static struct queue_chunk *chunk_at(const struct queue *q, int64_t off)
 
 static void touch(struct queue *q, struct queue_chunk *c)
 {
-	if (list_is_empty(&c->link))
-		list_put(&q->changed, &c->link);
+	list_set(&q->changed, &c->link, true);
 }
 
 void chunks_touch(struct queue *q, int64_t off)

@@ -13,7 +13,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* With fewer groups, one coordinator is enough, and commits their transactions faster. */
 #define SPREAD_GROUPS_MIN 64U

@@ -69,12 +69,10 @@ static int keep_state(struct coord_group *g, const struct record *rec)
 static int load_state(struct coordinator *c, struct coord_group *g)
 {
 	WORK_ON_GROUP(g);
-	struct cursor in;
-	int64_t written_ms;
+	struct cursor in = cur_of(g->loaded.data, g->loaded.len);
 	int r;
+	int64_t written_ms = (int64_t)cur_get_le64(&in);
 
-	cur_init(&in, g->loaded.data, g->loaded.len);
-	written_ms = (int64_t)cur_get_le64(&in);
 	group_keep_members(g->core);
 	r = group_state_load(g->core, g->loaded.data + in.pos, cur_left(&in),
 			     c->host->mono_us / 1000);
@@ -160,9 +158,7 @@ static int bury(struct loader *l)
 {
 	int r = 0;
 
-	LIST_FOREACH(pos, &l->ghosts) {
-		struct ghost *gh = LIST_ENTRY(pos, struct ghost, link);
-
+	LIST_FOREACH_ENTRY(struct ghost, gh, &l->ghosts, link) {
 		if (!r)
 			r = coord_write_nulls(l->c, &gh->g, false);
 		if (!r && gh->has_state)

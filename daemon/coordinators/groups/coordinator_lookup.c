@@ -85,10 +85,9 @@ struct be_topic **coord_topics(struct coordinator *c, const struct coord_group *
 		return NULL;
 	all = (struct be_topic **)(void *)buf->data;
 	qsort(all, buf->len / sizeof(struct be_topic *), sizeof(struct be_topic *), compare_topics);
-	for (size_t i = 1; i < buf->len / sizeof(struct be_topic *); i++) {
+	for (size_t i = 1; i < buf->len / sizeof(struct be_topic *); i++)
 		if (all[i] != all[n])
 			all[++n] = all[i];
-	}
 	*ret_cnt = n + 1;
 	return all;
 }
@@ -117,9 +116,8 @@ const char *coord_strategy_name(enum assign_strategy s)
 
 int coord_decode_label(const void *data, size_t len, struct group_label *ret)
 {
-	struct cursor in;
+	struct cursor in = cur_of(data, len);
 
-	cur_init(&in, data, len);
 	if (cur_get_u8(&in) != LABEL_VERSION)
 		return in.err ? in.err : -EPROTONOSUPPORT;
 	return group_label_get(&in, ret) || cur_left(&in) ? -EBADMSG : 0;

@@ -51,10 +51,9 @@ int producer_name(const char *name, uint32_t *ret_partition)
 	 * dot. */
 	if (*name == '.' || group_name_check(name) || at == name)
 		return -ENOENT;
-	for (size_t i = 0; i < ARRAY_CNT(formats); i++) {
+	for (size_t i = 0; i < ARRAY_CNT(formats); i++)
 		if (producer_ends_in(name, formats[i]))
 			return -ENOENT;
-	}
 	if (at)
 		return get_partition(at + 1, end, ret_partition);
 	*ret_partition = UINT32_MAX;
@@ -215,11 +214,9 @@ int producer_state_decode(const void *data, size_t len, struct producer_state *r
 			  const void **ret_tail, size_t *ret_tail_len)
 {
 	struct producer_state s;
-	struct cursor c;
-	uint8_t version;
+	struct cursor c = cur_of(data, len);
+	uint8_t version = cur_get_u8(&c);
 
-	cur_init(&c, data, len);
-	version = cur_get_u8(&c);
 	if (!c.err && version != RECORD_VERSION && version != RECORD_VERSION_SESSION)
 		return -EPROTONOSUPPORT;
 	s.number = (int64_t)cur_get_le64(&c);

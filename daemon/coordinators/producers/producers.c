@@ -62,10 +62,8 @@ static int grow(struct producers *all)
 	all->cap = cap;
 	for (uint32_t i = 0; i < cap / BUCKET_LOAD; i++)
 		list_init(&buckets[i]);
-	for (uint32_t i = 0; i < all->cnt; i++) {
-		list_init(&v[i]->by_part);
+	for (uint32_t i = 0; i < all->cnt; i++)
 		list_put(producers_near(all, v[i]->be.part), &v[i]->by_part);
-	}
 	return 0;
 }
 
@@ -89,7 +87,6 @@ struct producer *producers_add(struct producers *all, struct be_topic *t, const 
 	p->be.part = t->parts[producer_partition(name, part_cnt)];
 	list_init(&p->dirty);
 	list_init(&p->unsure);
-	list_init(&p->by_part);
 	list_put(producers_near(all, p->be.part), &p->by_part);
 	ARRAY_OPEN_GAP(all->v, all->cnt, at);
 	all->v[at] = p;

@@ -275,12 +275,11 @@ int producers_take_json(struct read_ctx *rc, struct producers *all, struct produ
 {
 	const char *nl = memrchr(data, '\n', len);
 	struct lines l;
-	struct buf b;
+	struct buf b = { 0 };
 	int r;
 
 	if (!nl)
 		return producers_put_bytes(all, p, data, len);
-	buf_init(&b);
 	buf_put(&b, p->tail.data, p->tail.len);
 	buf_put(&b, data, (size_t)(nl - data) + 1);
 	r = buf_err(&b);
@@ -371,9 +370,7 @@ int producers_find_shares(struct producers *all, struct be_partition *part)
 	struct commit_failure failure;
 	int r = 0;
 
-	LIST_FOREACH(pos, &all->unsure) {
-		struct producer *p = LIST_ENTRY(pos, struct producer, unsure);
-
+	LIST_FOREACH_ENTRY(struct producer, p, &all->unsure, unsure) {
 		for (uint32_t i = 0; !r && p->topic == part->topic && i < p->shares->cnt; i++) {
 			struct commit_target *t = &p->shares->v[i].target;
 
@@ -504,11 +501,8 @@ int64_t producers_oldest_commit_ms(struct host *host, uint32_t shard)
 	producers_write_dirty(all);
 	if (!list_is_empty(&all->dirty))
 		return INT64_MIN;
-	LIST_FOREACH(pos, &all->steps) {
-		const struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
-
+	LIST_FOREACH_ENTRY(const struct producer_step, s, &all->steps, link)
 		if (s->has_shares)
 			oldest_ms = MIN(oldest_ms, s->began_ms);
-	}
 	return oldest_ms;
 }

@@ -298,8 +298,7 @@ static struct producer *find_number(const struct in_log *l, int64_t number)
 
 static void put_dirty(struct producers *all, struct producer *p)
 {
-	if (list_is_empty(&p->dirty))
-		list_put(&all->dirty, &p->dirty);
+	list_set(&all->dirty, &p->dirty, true);
 }
 
 /* In a cluster, a scan can pause. Until settle(), the tail does not fit the position. */
@@ -327,9 +326,7 @@ static int collect(struct producers *all, struct be_partition *part, struct in_l
 	ret->v = calloc(most, sizeof(*ret->v));
 	if (!ret->v)
 		return -ENOMEM;
-	LIST_FOREACH(pos, producers_near(all, part)) {
-		struct producer *p = LIST_ENTRY(pos, struct producer, by_part);
-
+	LIST_FOREACH_ENTRY(struct producer, p, producers_near(all, part), by_part) {
 		if (p->be.part != part || !p->is_stored || p->is_json ||
 		    (!is_scanned_at_open(all) && !p->is_behind))
 			continue;
@@ -454,13 +451,10 @@ int producers_scan(struct producers *all, struct be_partition *part, struct part
  * end together. */
 static void detect_loss(struct producers *all, struct be_partition *part)
 {
-	LIST_FOREACH(pos, producers_near(all, part)) {
-		struct producer *p = LIST_ENTRY(pos, struct producer, by_part);
-
+	LIST_FOREACH_ENTRY(struct producer, p, producers_near(all, part), by_part)
 		if (p->be.part == part && p->is_stored && !p->is_json &&
 		    p->s.at.end > part_view(part)->end)
 			p->is_behind = true;
-	}
 }
 
 int producers_on_opened(struct producer_shards *shards, struct be_partition *part)
@@ -533,7 +527,6 @@ static bool log_differs(const struct producer *p, uint64_t pos, const char *data
 bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t len)
 {
 	uint64_t tail_pos = p->s.at.pos, from = MAX(pos, tail_pos);
-	bool differs;
 
 	if (producer_start_differs(&p->start, &p->resent, pos, data, len))
 		return true;
@@ -542,6 +535,5 @@ bool producers_differ(struct producer *p, uint64_t pos, const char *data, size_t
 		return true;
 	if (pos >= tail_pos || tail_pos - pos > COMPARE_BYTES || p->is_json)
 		return false;
-	differs = log_differs(p, pos, data, len);
-	return differs;
+	return log_differs(p, pos, data, len);
 }

@@ -58,7 +58,6 @@ struct producer_step *producers_step_new(struct producers *all, struct producer 
 	s->epoch = part ? part_leader_epoch(part) : -1;
 	s->pending = 1;
 	part_cursor_init(&s->cursor, CURSOR_PASSES_DAMAGE | CURSOR_UNFILTERED, on_scan_due);
-	list_init(&s->link);
 	list_put(&all->steps, &s->link);
 	if (p) {
 		p->step = s;
@@ -190,12 +189,9 @@ static int try_scan(struct producer_step *s)
 
 static struct producer_step *find_scan(const struct producers *all, const struct be_partition *part)
 {
-	LIST_FOREACH(pos, &all->steps) {
-		struct producer_step *s = LIST_ENTRY(pos, struct producer_step, link);
-
+	LIST_FOREACH_ENTRY(struct producer_step, s, &all->steps, link)
 		if (!s->p && s->part == part && s->term == all->term)
 			return s;
-	}
 	return NULL;
 }
 
@@ -416,8 +412,7 @@ void producers_retry_scans(struct producers *all)
 		s->err = s->has_shares ? producers_append_shares(s->p, &s->why) : try_scan(s);
 		if (s->err == -EAGAIN)
 			continue;
-		list_remove(pos);
-		list_put(&ended, pos);
+		list_move(&ended, pos);
 	}
 	end_all(&ended);
 }
@@ -433,8 +428,7 @@ void producers_end_steps(struct producers *all, const struct be_topic *t)
 		if (s->part->topic != t || s->end < 0)
 			continue;
 		s->err = -ESTALE;
-		list_remove(pos);
-		list_put(&ended, pos);
+		list_move(&ended, pos);
 	}
 	end_all(&ended);
 }

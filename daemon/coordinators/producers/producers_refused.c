@@ -60,10 +60,9 @@ static int check_line(struct producers *all, const struct producer *p, const cha
 static int check_first_line(struct producers *all, const struct producer *p, const char *line,
 			    size_t len, struct be_why *why)
 {
-	struct buf whole;
+	struct buf whole = { 0 };
 	int r;
 
-	buf_init(&whole);
 	buf_put(&whole, p->tail.data, p->tail.len);
 	buf_put(&whole, line, len);
 	r = buf_err(&whole);

@@ -22,9 +22,7 @@ static void apply_settings(struct coord_queue *q)
 					  .max_deliveries = set->max_deliveries,
 					  .backoff_ms = set->redelivery_backoff_ms,
 					  .max_leases = set->max_leases };
-	LIST_FOREACH(pos, &q->feeds) {
-		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, link);
-
+	LIST_FOREACH_ENTRY(struct coord_feed, f, &q->feeds, link) {
 		for (uint32_t i = 0; i < f->part_cnt; i++) {
 			if (rescans)
 				queue_rescan(&f->parts[i]->q);
@@ -115,9 +113,7 @@ static void flush(struct coord_queue *q)
 
 static void fence_members(struct coordinator *c, struct coord_group *g, const char *text)
 {
-	LIST_FOREACH(pos, &g->members) {
-		struct be_member *m = LIST_ENTRY(pos, struct be_member, link);
-
+	LIST_FOREACH_ENTRY(struct be_member, m, &g->members, link) {
 		if (m->slot != GROUP_NONE)
 			group_leave(g->core, queue_now(c).mono_ms, m->slot);
 		m->slot = GROUP_NONE;
@@ -197,9 +193,7 @@ static void begin(struct coord_queue *q)
 		LIST_ENTRY(pos, struct coord_mount, link)->may_restore = true;
 		mount_await(q, LIST_ENTRY(pos, struct coord_mount, link));
 	}
-	LIST_FOREACH(pos, &q->feeds) {
-		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, link);
-
+	LIST_FOREACH_ENTRY(struct coord_feed, f, &q->feeds, link) {
 		for (uint32_t i = 0; i < f->part_cnt; i++) {
 			qpart_begin(f->parts[i]);
 			restore_leases(q, f->parts[i]);
@@ -239,9 +233,7 @@ static void on_topic(struct coord_queue *q, struct be_topic *t)
 {
 	struct coord_feed *f = feed_find(q, t);
 
-	LIST_FOREACH(pos, &q->workers) {
-		struct be_worker *w = LIST_ENTRY(pos, struct be_worker, link);
-
+	LIST_FOREACH_ENTRY(struct be_worker, w, &q->workers, link) {
 		/* A purged topic's name may belong to another one. */
 		if (strcmp(w->request.topic, t->name) != 0 || (t->deleted && t->entry))
 			continue;

@@ -148,15 +148,14 @@ static int refuse_stale(const struct acks *a, int64_t off)
 	if (a->part && (queue_is_letter(&a->part->q, off) || queue_is_dead(&a->part->q, off)))
 		return why_fail(a->why, -ESTALE, "line %u: %.128s %u %lld has become a dead letter",
 				a->lines.line, l->topic, l->partition, (long long)off);
-	snprintf(
-		a->why->text, sizeof(a->why->text), "line %u: %.128s %u %lld is not leased %s",
-		a->lines.line, l->topic, l->partition, (long long)off,
+	return why_fail(
+		a->why, -ESTALE, "line %u: %.128s %u %lld is not leased %s", a->lines.line,
+		l->topic, l->partition, (long long)off,
 		who ? who
 		: session_is_hidden(a->caller->tgid)
 			? "to a known process; send lease=, because the caller " SESSION_HIDDEN_TEXT
 			: "to this process; its lease has ended, or another process must send "
 			  "lease=");
-	return -ESTALE;
 }
 
 static int check_reject(struct acks *a)
@@ -186,13 +185,12 @@ static int check_delay(struct acks *a, const struct queue_entry *e)
 
 	if (limit_ms < 0)
 		return 0;
-	if (delay_ms > limit_ms) {
-		snprintf(a->why->text, sizeof(a->why->text),
-			 "line %u: the delay is longer than retention.ms (%lld) of %.128s, so the "
-			 "record would be deleted before it is due",
-			 a->lines.line, (long long)limit_ms, p->topic->name);
-		return -ERANGE;
-	}
+	if (delay_ms > limit_ms)
+		return why_fail(
+			a->why, -ERANGE,
+			"line %u: the delay is longer than retention.ms (%lld) of %.128s, so the "
+			"record would be deleted before it is due",
+			a->lines.line, (long long)limit_ms, p->topic->name);
 	if (e->since_ms >= 0 && a->q->c->host->now_ms - e->since_ms > limit_ms - delay_ms)
 		queue_note_long_delay(a->q, p, e->off);
 	return 0;
@@ -200,9 +198,8 @@ static int check_delay(struct acks *a, const struct queue_entry *e)
 
 static int refuse_cnt(struct acks *a)
 {
-	snprintf(a->why->text, sizeof(a->why->text),
-		 "line %u: one write can name at most %d records", a->lines.line, ACK_RECORDS_MAX);
-	return -EINVAL;
+	return why_fail(a->why, -EINVAL, "line %u: one write can name at most %d records",
+			a->lines.line, ACK_RECORDS_MAX);
 }
 
 static int check_release(struct acks *a)

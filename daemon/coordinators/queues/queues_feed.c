@@ -300,13 +300,10 @@ uint32_t worker_limit(const struct be_worker *w)
 
 struct coord_part *worker_next_part(const struct be_worker *w)
 {
-	LIST_FOREACH(pos, &w->feed->ready) {
-		struct coord_part *part = LIST_ENTRY(pos, struct coord_part, of_ready);
-
+	LIST_FOREACH_ENTRY(struct coord_part, part, &w->feed->ready, of_ready)
 		if (receive_request_wants(&w->request, part->p->number) &&
 		    (!part->q.ready.cnt || worker_covers(w, part->p->number, part->q.ready.v->off)))
 			return part;
-	}
 	return NULL;
 }
 

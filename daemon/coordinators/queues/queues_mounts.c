@@ -70,9 +70,7 @@ void mount_await(struct coord_queue *q, struct coord_mount *m)
 void queue_end_restore(struct coord_queue *q)
 {
 	q->is_restoring = false;
-	LIST_FOREACH(pos, &q->feeds) {
-		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, link);
-
+	LIST_FOREACH_ENTRY(struct coord_feed, f, &q->feeds, link) {
 		for (uint32_t i = 0; i < f->part_cnt; i++)
 			qpart_wake_up(f->parts[i]);
 	}

@@ -207,8 +207,7 @@ static void check_idle(struct coord_feed *f, bool is_idle)
 	f->idle_ms = !is_idle ? 0 : f->idle_ms ?: now_ms;
 	if (!is_idle || now_ms - f->idle_ms < watch_interval_ms(q->g))
 		return;
-	LIST_FOREACH(pos, &q->workers) {
-		const struct be_worker *w = LIST_ENTRY(pos, struct be_worker, link);
+	LIST_FOREACH_ENTRY(const struct be_worker, w, &q->workers, link) {
 		int64_t since_ms = MAX(f->idle_ms, w->opened_ms);
 
 		if (!w->member || w->feed != f || now_ms - since_ms < watch_interval_ms(q->g))
@@ -263,12 +262,9 @@ void queue_find_problems(struct coord_queue *q)
 	if (list_is_empty(&q->workers))
 		add_feeds(q);
 	q->g->watch->part_cnt = 0;
-	LIST_FOREACH(pos, &q->feeds) {
-		struct coord_feed *f = LIST_ENTRY(pos, struct coord_feed, link);
-
+	LIST_FOREACH_ENTRY(struct coord_feed, f, &q->feeds, link)
 		if (!topic_is_gone(f->topic))
 			check_feed(f, &all);
-	}
 	if (all.poison)
 		report_poison(q, all.poison);
 	else

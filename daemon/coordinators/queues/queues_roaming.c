@@ -52,9 +52,7 @@ void roaming_begin(struct be_worker *w, const struct be_caller *c)
 		 (unsigned long long)hash_xxh3(&(uint64_t){ htole64(c->key) }, sizeof(c->key)));
 	w->leases.name = w->roaming_name;
 	w->last_tgid = c->reader ?: w->last_tgid;
-	LIST_FOREACH(pos, &w->queue->workers) {
-		struct be_worker *old = LIST_ENTRY(pos, struct be_worker, link);
-
+	LIST_FOREACH_ENTRY(struct be_worker, old, &w->queue->workers, link) {
 		if (old == w || strcmp(old->roaming_name, w->roaming_name) != 0)
 			continue;
 		worker_undo_take(old);

@@ -137,10 +137,7 @@ static void put_holder_leases(const struct coord_queue *q, const struct identity
 		uint32_t end =
 			MIN(cnt + MAX(LEASES_LISTED_MAX / q->holder_cnt, 1U), LEASES_LISTED_MAX);
 
-		LIST_FOREACH(pos, &h->leases.leases) {
-			const struct queue_entry *e =
-				LIST_ENTRY(pos, struct queue_entry, of_holder);
-
+		LIST_FOREACH_ENTRY(const struct queue_entry, e, &h->leases.leases, of_holder) {
 			if (!host_shows_offsets(q->c->host, login, qpart_of_entry(e)->p->topic))
 				continue;
 			put_lease(q, e, !cnt, out);

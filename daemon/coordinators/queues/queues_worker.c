@@ -124,12 +124,9 @@ static void keep_leases(struct be_worker *w)
 	struct queue_holder *h = holder_find(w->queue, "", true);
 
 	holder_store(h);
-	LIST_FOREACH(pos, &w->leases.leases) {
-		struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
-
+	LIST_FOREACH_ENTRY(struct queue_entry, e, &w->leases.leases, of_holder)
 		if (!e->lease.duration_ms)
 			queue_renew(e, RECEIVE_LEASE_MS, queue_now(w->queue->c).mono_ms);
-	}
 	queue_holder_move(&w->leases, h);
 	for (uint32_t i = 0; i < w->feed->part_cnt; i++)
 		qpart_changed(w->feed->parts[i]);
@@ -641,8 +638,7 @@ void be_queue_save(const struct be_worker *w, struct buf *out)
 	buf_put_u8(out, CLAIMS_VERSION);
 	buf_put(out, w->feed->topic->id, 16);
 	buf_put_le32(out, (uint32_t)w->last_tgid);
-	LIST_FOREACH(pos, &w->leases.leases) {
-		const struct queue_entry *e = LIST_ENTRY(pos, struct queue_entry, of_holder);
+	LIST_FOREACH_ENTRY(const struct queue_entry, e, &w->leases.leases, of_holder) {
 		struct queue_claim claim;
 
 		queue_claim_of(e, &claim);
@@ -668,12 +664,10 @@ int worker_open_claims(const struct be_worker *w, struct cursor *cur, int32_t *r
 int be_queue_reclaim(struct be_worker *w, const void *data, size_t len)
 {
 	struct coord_feed *f = w->feed;
-	struct cursor cur;
+	struct cursor cur = cur_of(data, len);
 	int32_t tgid;
-	int r;
+	int r = worker_open_claims(w, &cur, &tgid);
 
-	cur_init(&cur, data, len);
-	r = worker_open_claims(w, &cur, &tgid);
 	if (r <= 0)
 		return r;
 	w->last_tgid = tgid;

@@ -304,9 +304,7 @@ static void put_parts(const struct txn_session *s, struct buf *out)
 	bool is_first = true;
 
 	buf_put_str(out, ",\"participants\":[");
-	LIST_FOREACH(pos, &s->parts) {
-		const struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
+	LIST_FOREACH_ENTRY(const struct txn_part, p, &s->parts, link) {
 		buf_put_str(out, is_first ? "" : ",");
 		is_first = false;
 		if (p->topic)

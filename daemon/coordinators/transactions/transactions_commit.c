@@ -38,9 +38,7 @@ static int release_holds(struct txn_session *s, int r)
 {
 	if (!r || r == -EINPROGRESS || r == -EAGAIN)
 		return r;
-	LIST_FOREACH(pos, &s->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
+	LIST_FOREACH_ENTRY(struct txn_part, p, &s->parts, link) {
 		txn_hold_free(p->hold);
 		p->hold = NULL;
 	}
@@ -94,9 +92,7 @@ int be_txn_prepare(struct read_ctx *rc, struct be_transaction *t, struct be_comm
 
 	if (r)
 		return r;
-	LIST_FOREACH(pos, &s->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
+	LIST_FOREACH_ENTRY(struct txn_part, p, &s->parts, link) {
 		r = txn_await_records(all, s, prepare_part(rc, all, s->id->be.name, p, why));
 		if (r)
 			return release_holds(s, r);
@@ -132,13 +128,13 @@ static int append_directly(const struct txn_part *p, int64_t number)
 	};
 	struct part_appended done;
 	struct be_why why = { 0 };
-	struct cursor entries;
 	struct record *recs;
-	int r;
+	struct cursor entries =
+		cur_of(p->value.data + STAGE_RECORD_LEN, p->value.len - STAGE_RECORD_LEN);
+	int r = txn_records(&entries, p->cnt, &recs)
+			?: part_append(p->part, PART_RECORDS(recs, p->cnt), &from, NULL, &done,
+				       &why);
 
-	cur_init(&entries, p->value.data + STAGE_RECORD_LEN, p->value.len - STAGE_RECORD_LEN);
-	r = txn_records(&entries, p->cnt, &recs)
-		    ?: part_append(p->part, PART_RECORDS(recs, p->cnt), &from, NULL, &done, &why);
 	free(recs);
 	return r;
 }
@@ -360,9 +356,7 @@ static int begin_stage(struct transactions *all, struct txn_session *s, int64_t 
 	s->state = TXN_COMMITTING;
 	list_remove(&s->link);
 	timer_cancel(&s->timeout);
-	LIST_FOREACH(pos, &s->parts) {
-		struct txn_part *p = LIST_ENTRY(pos, struct txn_part, link);
-
+	LIST_FOREACH_ENTRY(struct txn_part, p, &s->parts, link) {
 		cost += cost_of(p);
 		if (!r && p->group)
 			r = reserve_offsets(st, p);

@@ -41,8 +41,7 @@ void stage_begin_commit(struct txn_stage *st, const char *name)
 	st->since_ms = now_of(st);
 	if (st->id)
 		st->id->commit_cnt++;
-	list_remove(&st->link);
-	list_put(&st->all->stages.commits, &st->link);
+	list_move(&st->all->stages.commits, &st->link);
 }
 
 static int put_groups(const struct txn_stage *st, struct buf *out)
@@ -103,12 +102,9 @@ int transactions_await_commit(struct transactions *all, const char *name, struct
 {
 	const struct txn_id *id = txn_find(all, name);
 
-	LIST_FOREACH(pos, &all->stages.commits) {
-		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
-
+	LIST_FOREACH_ENTRY(struct txn_stage, st, &all->stages.commits, link)
 		if (id && st->id == id)
 			return st->is_stopped ? -EBUSY : stage_await(st, token);
-	}
 	return 0;
 }
 
@@ -455,8 +451,7 @@ static void finish(struct txn_stage *st)
 	for (uint32_t i = 0; i < st->lane_cnt; i++)
 		coordinator_settle_offsets(st->all->host->groups, &st->lanes[i]->offsets);
 	stage_free_chunk(st);
-	list_remove(&st->link);
-	list_put(&st->all->stages.copied, &st->link);
+	list_move(&st->all->stages.copied, &st->link);
 	publish(st);
 	stage_wake(st, 0);
 	retire(st);

@@ -12,9 +12,7 @@ static bool is_affected(const struct be_partition *p)
 
 static bool has_stage(const struct list *stages)
 {
-	LIST_FOREACH(pos, stages) {
-		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
-
+	LIST_FOREACH_ENTRY(const struct txn_stage, st, stages, link) {
 		for (uint32_t i = 0; i < st->lane_cnt; i++)
 			if (is_affected(st->lanes[i]->part))
 				return true;
@@ -52,11 +50,8 @@ bool transactions_progress(struct transactions *all, int64_t *ret_end, int64_t *
 	*ret_end = part_written(home);
 	*ret_epoch = part_epoch(home);
 	*ret_oldest = INT64_MAX;
-	LIST_FOREACH(pos, &all->stages.commits) {
-		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
-
+	LIST_FOREACH_ENTRY(const struct txn_stage, st, &all->stages.commits, link)
 		if (st->is_of_session && st->commit.state >= COMMIT_APPENDING)
 			*ret_oldest = MIN(*ret_oldest, st->commit.decision_end ?: st->head_at);
-	}
 	return true;
 }

@@ -23,10 +23,9 @@ int intent_load_head(struct txn_stage *st, const struct record *rec)
 {
 	uint64_t session, turn;
 	struct txn_id *id;
-	struct cursor c;
+	struct cursor c = cur_of(rec->value, rec->value_len);
 	size_t len;
 
-	cur_init(&c, rec->value, rec->value_len);
 	if (cur_get_u8(&c) != RECORD_VERSION)
 		return c.err ? c.err : -EPROTONOSUPPORT;
 	session = cur_get_le64(&c);
@@ -51,9 +50,8 @@ int intent_decode_part(const struct record *rec, uint32_t idx, struct stage_reco
 {
 	struct stage_record r = { .sequence = idx, .data_at = -1 };
 	const void *id;
-	struct cursor c;
+	struct cursor c = cur_of(rec->value, rec->value_len);
 
-	cur_init(&c, rec->value, rec->value_len);
 	if (cur_get_u8(&c) != RECORD_VERSION)
 		return c.err ? c.err : -EPROTONOSUPPORT;
 	r.kind = (enum txn_kind)cur_get_u8(&c);

@@ -238,12 +238,9 @@ int txn_read(struct transactions *all, struct be_partition *home)
 {
 	int r = txn_scan(all, home, load_record, all, &all->stages.corrupt);
 
-	LIST_FOREACH(pos, &all->stages.open) {
-		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
-
+	LIST_FOREACH_ENTRY(struct txn_stage, st, &all->stages.open, link)
 		if (!r && st->is_intent)
 			r = intent_decide(st);
-	}
 	if (!r && all->stages.corrupt.keyless_end)
 		host_tell(
 			all->host, -EIO, 0, "transactions",

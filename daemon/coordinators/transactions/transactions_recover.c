@@ -138,8 +138,7 @@ int txn_load_stage(struct transactions *all, const struct txn_key *k, const stru
 	if (rec->value_len == RECORD_NULL || st->has_corrupt_head)
 		return 0;
 	/* Keep the list in the order of the decisions. */
-	list_remove(&st->link);
-	list_put(&all->stages.open, &st->link);
+	list_move(&all->stages.open, &st->link);
 	if (st->is_intent)
 		return intent_load_head(st, rec);
 	buf_put(&st->head, rec->value, rec->value_len);
@@ -181,11 +180,9 @@ static int restore_sequence(struct txn_producer *p, const struct txn_lane *l,
 static int restore_hold(struct txn_lane *l, const struct stage_record *rec)
 {
 	struct txn_hold *h;
-	struct cursor c;
-	int r;
+	struct cursor c = cur_of(rec->entries, rec->len);
+	int r = txn_hold_load(l->stage->all, l->id, &c, &h);
 
-	cur_init(&c, rec->entries, rec->len);
-	r = txn_hold_load(l->stage->all, l->id, &c, &h);
 	if (!r)
 		lane_put_hold(l, h);
 	return r;

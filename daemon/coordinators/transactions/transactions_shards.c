@@ -216,11 +216,8 @@ static int64_t oldest_stage_ms(const struct list *stages)
 {
 	int64_t oldest_ms = INT64_MAX;
 
-	LIST_FOREACH(pos, stages) {
-		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
-
+	LIST_FOREACH_ENTRY(const struct txn_stage, st, stages, link)
 		oldest_ms = MIN(oldest_ms, st->is_resumed ? INT64_MIN : st->opened_ms);
-	}
 	return oldest_ms;
 }
 
@@ -240,12 +237,9 @@ static int64_t oldest_open_ms(const struct list *open)
 {
 	int64_t oldest_ms = INT64_MAX;
 
-	LIST_FOREACH(pos, open) {
-		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
-
+	LIST_FOREACH_ENTRY(const struct txn_stage, st, open, link)
 		if (writes_to_erasing_topic(st))
 			oldest_ms = MIN(oldest_ms, st->opened_ms);
-	}
 	return oldest_ms;
 }
 

@@ -191,8 +191,7 @@ void stage_discard(struct txn_stage *st)
 	if (st->data_end > 0)
 		txn_request_trim(st->all);
 	st->id = NULL;
-	list_remove(&st->link);
-	list_put(&k->discarded, &st->link);
+	list_move(&k->discarded, &st->link);
 }
 
 void stage_free(struct txn_stage *st)
@@ -505,10 +504,10 @@ int transactions_stage_hold(struct transactions *all, const struct txn_client *c
 bool transactions_has_batches(struct transactions *all, const struct txn_client *c,
 			      const struct be_partition *p)
 {
-	const struct txn_lane *l;
 	struct txn_stage *st;
+	const struct txn_lane *l =
+		txn_find_stage(all, c, &st) ? NULL : stage_find_lane(st, p->topic->id, p->number);
 
-	l = txn_find_stage(all, c, &st) ? NULL : stage_find_lane(st, p->topic->id, p->number);
 	return l && l->cnt;
 }
 

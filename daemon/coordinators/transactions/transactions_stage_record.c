@@ -70,11 +70,9 @@ void stage_record_put(struct buf *b, const struct stage_record *r)
 int stage_record_decode(const void *data, size_t len, struct stage_record *ret)
 {
 	struct stage_record r = { 0 };
-	struct cursor c;
-	uint8_t version;
+	struct cursor c = cur_of(data, len);
+	uint8_t version = cur_get_u8(&c);
 
-	cur_init(&c, data, len);
-	version = cur_get_u8(&c);
 	if (version != RECORD_VERSION && version != RECORD_VERSION_COMPRESSED)
 		return c.err ? c.err : -EPROTONOSUPPORT;
 	r.kind = (enum txn_kind)cur_get_u8(&c);

@@ -159,10 +159,9 @@ static int name_stages(struct transactions *all)
 /* Each record gets a batch of its own, because a staged batch is found by its offset. */
 static int append_copies(const struct be_topic *t, const struct buf *records)
 {
-	struct cursor in;
+	struct cursor in = cur_of(records->data, records->len);
 	int r = 0;
 
-	cur_init(&in, records->data, records->len);
 	while (!r && cur_left(&in)) {
 		struct be_partition *to = t->parts[cur_get_le32(&in)];
 		struct part_appended done;
@@ -217,8 +216,7 @@ int txn_drop_moved(struct transactions *all)
 		if (has_moved(all, all->ids[i]->be.name))
 			r = txn_remove_id(all, all->ids[i]);
 	/* Without its id and its decision, a stage is discarded like an aborted one. */
-	LIST_FOREACH(pos, &all->stages.open) {
-		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+	LIST_FOREACH_ENTRY(struct txn_stage, st, &all->stages.open, link) {
 		uint8_t key[TXN_KEY_MAX];
 		struct record rec;
 
@@ -236,8 +234,7 @@ int txn_drop_moved(struct transactions *all)
 /* Direct offsets need all groups on this broker, and a shard trims its own data partition. */
 static bool can_move_stages(const struct transactions *all, const struct list *stages)
 {
-	LIST_FOREACH(pos, stages) {
-		const struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+	LIST_FOREACH_ENTRY(const struct txn_stage, st, stages, link) {
 		const char *name = st->id ? st->id->be.name : st->name;
 
 		if (st->data_end &&

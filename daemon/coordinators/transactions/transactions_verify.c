@@ -250,8 +250,7 @@ int transactions_skip_corrupt(struct host *host, const char *name, uint32_t uid,
 			"this broker does not coordinate the transactional ID %.200s; use the "
 			"broker that reports the stopped commit in errors",
 			name);
-	LIST_FOREACH(pos, &all->stages.commits) {
-		struct txn_stage *st = LIST_ENTRY(pos, struct txn_stage, link);
+	LIST_FOREACH_ENTRY(struct txn_stage, st, &all->stages.commits, link) {
 		int r;
 
 		if (!st->is_stopped || strcmp(st->name, name) != 0)

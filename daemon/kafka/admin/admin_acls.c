@@ -10,7 +10,6 @@
 #include "raft/metadata/access/acls.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 /* Each enumeration in a filter has this value. */
 #define ANY 1

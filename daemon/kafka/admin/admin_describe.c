@@ -5,8 +5,6 @@
 #include "daemon/kafka/handlers.h"
 #include "daemon/kafka/share/share_group.h"
 
-#include "lib/base/name.h"
-
 #include <errno.h>
 #include <stdio.h>
 

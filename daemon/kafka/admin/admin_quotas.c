@@ -255,8 +255,7 @@ static int submit(struct request *r, const struct access_draft *d, bool validate
 	}
 	cur_init(&c, changes->data, changes->len);
 	err = changes->err ? changes->err : quotas_ops.check(host_access(r->host), c, message);
-	snprintf(r->why.text, sizeof(r->why.text), "%s", message);
-	return err;
+	return why_fail(&r->why, err, "%s", message);
 }
 
 void admin_alter_quotas(struct request *r)

@@ -5,7 +5,6 @@
 #include "daemon/kafka/admin.h"
 
 #include "daemon/kafka/admin/settings.h"
-#include "lib/base/name.h"
 
 #include <errno.h>
 

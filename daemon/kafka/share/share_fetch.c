@@ -453,9 +453,8 @@ static void take_frames(struct exchange *x, struct word frames, struct share_par
 {
 	size_t idx = x->batches.len / sizeof(struct leased), cnt;
 	struct leased b, *v;
-	struct cursor in;
+	struct cursor in = cur_of(frames.text, frames.len);
 
-	cur_init(&in, frames.text, frames.len);
 	while (cur_left(&in) && (b.data = share_frame_get(&in, &b.frame)))
 		buf_put(&x->batches, &b, sizeof(b));
 	v = (struct leased *)x->batches.data;

@@ -154,8 +154,7 @@ int share_open(struct group_job *j, struct word id, enum acl_op op, unsigned wan
 
 int share_refuse_type(const struct group_job *j, struct be_why *why)
 {
-	snprintf(why->text, sizeof(why->text), "Group %s is not a share group.", j->name);
-	return ERROR_GROUP_ID_NOT_FOUND;
+	return why_fail(why, ERROR_GROUP_ID_NOT_FOUND, "Group %s is not a share group.", j->name);
 }
 
 static int queue_error(struct group_job *j, int err, struct be_why *why)

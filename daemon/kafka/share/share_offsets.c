@@ -200,8 +200,8 @@ static int change_error(struct offsets *o, int err)
 	case EINPROGRESS:
 		return group_job_wait(o->job);
 	case EBUSY:
-		snprintf(o->why.text, sizeof(o->why.text), "Group %s has members.", o->job->name);
-		return ERROR_NON_EMPTY_GROUP;
+		return why_fail(&o->why, ERROR_NON_EMPTY_GROUP, "Group %s has members.",
+				o->job->name);
 	case ENOENT:
 	case ESRCH:
 		return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
@@ -331,8 +331,8 @@ static int delete_topic(struct offsets *o, struct word name)
 		return ERROR_TOPIC_AUTHORIZATION_FAILED;
 	if (has_offsets)
 		return change_error(o, delete_all(j, t));
-	snprintf(o->why.text, sizeof(o->why.text), "the group has no offsets for this topic");
-	return ERROR_UNKNOWN_TOPIC_OR_PARTITION;
+	return why_fail(&o->why, ERROR_UNKNOWN_TOPIC_OR_PARTITION,
+			"the group has no offsets for this topic");
 }
 
 static void serve_delete(struct group_job *j)

@@ -101,10 +101,9 @@ static int decode(const struct metadata *md, const struct tier_group_record *g, 
 	struct producer_headers h;
 	const void *value, *tail;
 	uint8_t topic_id[16];
-	struct cursor c;
+	struct cursor c = cur_of(g->value, g->value_len);
 	size_t len;
 
-	cur_init(&c, g->value, g->value_len);
 	rec->key_len = cur_get_le16(&c);
 	rec->key = cur_get(&c, rec->key_len);
 	rec->headers_len = cur_get_le32(&c);

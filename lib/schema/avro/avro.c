@@ -71,9 +71,8 @@ static bool is_name(const char *text, size_t len, bool may_have_dots)
 /* Returns the allocated full name for a name in this namespace, or NULL if out of memory. */
 static char *full_name(const struct json_node *n, const struct space *s)
 {
-	struct buf name;
+	struct buf name = { 0 };
 
-	buf_init(&name);
 	if (s->len && !memchr(n->text, '.', n->len)) {
 		buf_put(&name, s->text, s->len);
 		buf_put_str(&name, ".");

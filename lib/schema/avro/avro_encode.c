@@ -131,10 +131,9 @@ static bool get_code_points(const struct json_node *n, struct buf *ret)
 
 static bool put_bytes(struct encoder *e, const struct avro_type *t, const struct json_node *n)
 {
-	struct buf bytes;
+	struct buf bytes = { 0 };
 	bool is_valid = steps_take(e->steps, n->len + VALUE_STEPS);
 
-	buf_init(&bytes);
 	if (avro_is_plain_decimal(t) && !is_default(e))
 		is_valid = is_valid && steps_take(e->steps, t->size + 2 * t->precision) &&
 			   get_decimal(t, n, &bytes);

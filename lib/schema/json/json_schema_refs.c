@@ -204,13 +204,12 @@ static int find_ref(struct compile *c, const struct ref *ref, struct part **ret)
 	const struct json_node *n = schema_node(c->s, ref->at);
 	size_t hash = uri_fragment(n->text, n->len);
 	struct json_node name;
-	struct buf fragment;
+	struct buf fragment = { 0 };
 	struct part *root;
 	int r = find_root(c, ref, &root);
 
 	if (r)
 		return r;
-	buf_init(&fragment);
 	if (hash < n->len)
 		uri_decode(n->text + hash + 1, n->len - hash - 1, &fragment);
 	name = (struct json_node){ .text = (char *)fragment.data, .len = (uint32_t)fragment.len };

@@ -81,10 +81,9 @@ static void put_path(const char *path, size_t len, struct buf *out)
 /* Appends the base path with its last segment replaced by the path of ref. */
 static void put_merged(const struct uri *base, const struct uri *ref, struct buf *out)
 {
-	struct buf merged;
+	struct buf merged = { 0 };
 	size_t len = base->path.len;
 
-	buf_init(&merged);
 	while (len && base->path.text[len - 1] != '/')
 		len--;
 	if (base->authority.text && !base->path.len)

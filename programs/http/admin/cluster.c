@@ -10,10 +10,9 @@
 bool call_cluster(struct request *q, struct answer *a)
 {
 	static const char *const files[] = { "brokers", "controller", "partitions" };
-	struct buf text;
+	struct buf text = { 0 };
 	bool good = true;
 
-	buf_init(&text);
 	for (size_t i = 0; good && i < ARRAY_CNT(files); i++) {
 		buf_reset(&text);
 		good = mount_read(&q->http->mount, &text, &q->refusal, "cluster/%s", files[i]);
@@ -183,7 +182,7 @@ bool call_metrics(struct request *q, struct answer *a)
 {
 	const char *accept = request_header(q, "Accept");
 	struct word line, kind = { .text = "" };
-	struct buf text;
+	struct buf text = { 0 };
 	size_t pos = 0;
 	bool good;
 
@@ -192,7 +191,6 @@ bool call_metrics(struct request *q, struct answer *a)
 		return mount_read(&q->http->mount, &a->body, &q->refusal, "metrics");
 	}
 	a->type = "text/plain; version=0.0.4; charset=utf-8";
-	buf_init(&text);
 	good = mount_read(&q->http->mount, &text, &q->refusal, "metrics");
 	while (good && text_line(&text, &pos, &line)) {
 		if (line.len && *line.text == '#') {

@@ -82,12 +82,10 @@ bool topic_check_instance(struct request *q)
 static bool put_topic(struct request *q, const char *name, struct buf *out)
 {
 	const struct mount *m = &q->http->mount;
-	struct buf config, status;
+	struct buf config = { 0 }, status = { 0 };
 	struct mount_attr attr;
 	bool good;
 
-	buf_init(&config);
-	buf_init(&status);
 	/* The instance is read before the offsets, so it is never newer than they are. */
 	good = mount_read(m, &config, &q->refusal, "topics/%s/config", name) &&
 	       mount_stat(m, &attr, &q->refusal, "topics/%s", name) &&
@@ -163,7 +161,7 @@ bool call_topic_list(struct request *q, struct answer *a)
 {
 	struct word line, first = word_of("");
 	struct status_sum sum = { 0 };
-	struct buf text, *out = &a->body;
+	struct buf text = { 0 }, *out = &a->body;
 	const struct mount *check;
 	bool is_checked;
 	size_t pos = 0;
@@ -171,7 +169,6 @@ bool call_topic_list(struct request *q, struct answer *a)
 	if (!request_flag(q, "check_access", &is_checked))
 		return false;
 	check = is_checked ? &q->http->mount : NULL;
-	buf_init(&text);
 	if (!mount_read(&q->http->mount, &text, &q->refusal, "cluster/partitions")) {
 		buf_fini(&text);
 		return false;
@@ -273,10 +270,9 @@ static void topic_request_fini(struct topic_request *w)
  * separates the settings in that line. */
 static bool create_topic(struct request *q, const char *name, const struct buf *config)
 {
-	struct buf line;
+	struct buf line = { 0 };
 	bool good = true;
 
-	buf_init(&line);
 	buf_printf(&line, "create %s ", name);
 	buf_put(&line, config->data, config->len);
 	for (size_t i = line.len - config->len; good && i < line.len; i++) {

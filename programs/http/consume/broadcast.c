@@ -209,7 +209,6 @@ static struct broadcast *get_broadcast(struct broadcasts *all, const struct tail
 	};
 	pthread_mutex_init(&b->lock, NULL);
 	list_init(&b->subscribers);
-	list_init(&b->link);
 	list_put(&all->all, &b->link);
 	return b;
 }

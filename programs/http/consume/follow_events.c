@@ -120,9 +120,8 @@ void stream_put_record(struct stream *s, const char *line, size_t len)
 
 void stream_put_error(struct stream *s, const struct refusal *r)
 {
-	struct buf text;
+	struct buf text = { 0 };
 
-	buf_init(&text);
 	problem_put(r, &text);
 	buf_put_str(&s->out, "event: error\n");
 	stream_put_data(s, word_of_buf(&text));

@@ -68,12 +68,10 @@ static bool read_status(struct offsets *o, const struct mount *m, const char *to
 			const char *what, int64_t needed, bool takes_stale, struct refusal *r)
 {
 	struct word line;
-	struct buf text;
+	struct buf text = { 0 };
 	size_t pos = 0;
-	bool good;
+	bool good = mount_read(m, &text, r, "topics/%s/status", topic);
 
-	buf_init(&text);
-	good = mount_read(m, &text, r, "topics/%s/status", topic);
 	while (good && text_line(&text, &pos, &line)) {
 		uint32_t number = (uint32_t)MIN(word_uint(text_value(line, "partition")),
 						PARTITION_CNT_MAX - 1);

@@ -13,14 +13,11 @@
 bool call_group_get(struct request *q, struct answer *a)
 {
 	const struct mount *m = &q->http->mount;
-	struct buf config, lag;
-	bool good;
+	struct buf config = { 0 }, lag = { 0 };
+	bool good = mount_read(m, &a->body, &q->refusal, "groups/%s/state", q->name) &&
+		    mount_read(m, &config, &q->refusal, "groups/%s/config", q->name) &&
+		    mount_read(m, &lag, &q->refusal, "groups/%s/lag", q->name);
 
-	buf_init(&config);
-	buf_init(&lag);
-	good = mount_read(m, &a->body, &q->refusal, "groups/%s/state", q->name) &&
-	       mount_read(m, &config, &q->refusal, "groups/%s/config", q->name) &&
-	       mount_read(m, &lag, &q->refusal, "groups/%s/lag", q->name);
 	/* The state is a JSON object. Reopen it to add the other two files as fields. */
 	if (good && a->body.len > 2) {
 		a->body.len -= 2;
@@ -114,12 +111,11 @@ static bool take_commit(struct request *q, struct commit *c)
 bool call_group_commit(struct request *q, struct answer *a)
 {
 	struct commit c = { 0 };
-	struct buf lines;
+	struct buf lines = { 0 };
 	struct word line;
 	size_t pos = 0;
 	bool good = take_commit(q, &c);
 
-	buf_init(&lines);
 	while (good && text_line(&c.lines, &pos, &line)) {
 		buf_put(&lines, c.topic.data, c.topic.len);
 		buf_put_u8(&lines, ' ');

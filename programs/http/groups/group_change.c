@@ -35,11 +35,10 @@ static bool put_changed(struct request *q, struct answer *a)
 bool call_group_make(struct request *q, struct answer *a)
 {
 	struct scan_value member;
-	struct buf name;
+	struct buf name = { 0 };
 	struct scan s;
 	bool good;
 
-	buf_init(&name);
 	scan_init(&s, q->body.data, q->body.len);
 	scan_open(&s, '{');
 	while (scan_member(&s, &member))
@@ -126,7 +125,7 @@ bool call_group_seek(struct request *q, struct answer *a)
 {
 	struct seek_request w = { .partition = UINT64_MAX };
 	bool good = parse_seek(q, &w);
-	struct buf line;
+	struct buf line = { 0 };
 
 	good = good && mount_permits(&q->http->mount, W_OK, &q->refusal, "groups/%s/seek", q->name);
 	/* The broker sees this gateway's members as this process, and lets a process seek in its
@@ -135,7 +134,6 @@ bool call_group_seek(struct request *q, struct answer *a)
 		good = refuse(&q->refusal, EBUSY,
 			      "the group has active members on this gateway; they leave after "
 			      "session.timeout.ms without a request");
-	buf_init(&line);
 	buf_put(&line, w.topic.data, w.topic.len);
 	if (w.partition != UINT64_MAX)
 		buf_printf(&line, " %llu", (unsigned long long)w.partition);

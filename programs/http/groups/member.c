@@ -148,9 +148,7 @@ static bool resume(struct member *m)
  * lock. */
 static void resume_idle(struct members *all)
 {
-	LIST_FOREACH(pos, &all->all) {
-		struct member *m = LIST_ENTRY(pos, struct member, link);
-
+	LIST_FOREACH_ENTRY(struct member, m, &all->all, link) {
 		if (m->is_busy || !mount_file_has_ended(m->join.file))
 			continue;
 		m->is_busy = m->is_resuming = true;
@@ -175,8 +173,7 @@ void members_tick(struct members *all)
 
 		if (m->is_busy || now_ms - m->last_request_ms < m->session_ms)
 			continue;
-		list_remove(pos);
-		list_put(&gone, pos);
+		list_move(&gone, pos);
 		tally_subtract(&all->users, m->uid, 1);
 	}
 	pthread_mutex_unlock(&all->lock);
@@ -187,13 +184,10 @@ void members_tick(struct members *all)
 static struct member *find(struct members *all, const struct request *q, const char *group,
 			   const char *client)
 {
-	LIST_FOREACH(pos, &all->all) {
-		struct member *m = LIST_ENTRY(pos, struct member, link);
-
+	LIST_FOREACH_ENTRY(struct member, m, &all->all, link)
 		if (m->user == q->user && !strcmp(m->group, group) && !strcmp(m->topic, q->name) &&
 		    !strcmp(m->client, client))
 			return m;
-	}
 	return NULL;
 }
 
@@ -291,12 +285,11 @@ static bool write_join(struct member *m, struct buf *text, struct refusal *r)
  * broker's own limit, max.poll.interval.ms, is set to the maximum. */
 static bool join(const struct mount *mount, struct member *m, struct refusal *r)
 {
-	struct buf text;
+	struct buf text = { 0 };
 	bool good;
 
 	/* The group's state reports the thread name as client_id. */
 	prctl(PR_SET_NAME, *m->client ? m->client : "topicfs-http");
-	buf_init(&text);
 	/* Check that the topic exists. Otherwise the member would wait for it. */
 	good = mount_read(mount, &text, r, "topics/%s/config", m->topic);
 	buf_reset(&text);
@@ -472,11 +465,10 @@ static void take_numbers(struct scan *s, struct buf *out)
 static bool take_generation(const struct mount *mount, struct member *m, const char *line,
 			    size_t len, struct refusal *r)
 {
-	struct buf parts;
+	struct buf parts = { 0 };
 	struct scan s;
 	bool good;
 
-	buf_init(&parts);
 	scan_init(&s, line, len);
 	scan_open(&s, '{');
 	while (scan_find(&s, "assignment")) {

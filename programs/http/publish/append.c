@@ -135,9 +135,7 @@ struct appender *appender_get(struct appenders *all, const struct user *u, const
 	struct appender *found = NULL;
 
 	pthread_mutex_lock(&all->lock);
-	LIST_FOREACH(pos, &all->all) {
-		struct appender *a = LIST_ENTRY(pos, struct appender, link);
-
+	LIST_FOREACH_ENTRY(struct appender, a, &all->all, link) {
 		if (a->user == u && a->flags == flags && !strcmp(a->topic, topic)) {
 			found = a;
 			break;
@@ -147,8 +145,7 @@ struct appender *appender_get(struct appenders *all, const struct user *u, const
 		found = appender_new(all, u, topic, flags);
 	if (found) {
 		found->refs++;
-		list_remove(&found->link);
-		list_put(&all->all, &found->link);
+		list_move(&all->all, &found->link);
 	}
 	pthread_mutex_unlock(&all->lock);
 	if (!found)
@@ -199,12 +196,11 @@ static bool refresh(struct appender *a, struct refusal *r)
 {
 	int64_t now_ms = clock_read_ms(CLOCK_REALTIME);
 	struct word hot;
-	struct buf text;
+	struct buf text = { 0 };
 	bool good;
 
 	if (a->part_cnt && now_ms >= a->config_ms && now_ms < a->config_ms + CONFIG_MS)
 		return true;
-	buf_init(&text);
 	/* A user with write permission may lack read permission. */
 	switch_user(a, a->own);
 	good = mount_read(a->mount, &text, r, "topics/%s/config", a->topic);
@@ -227,9 +223,7 @@ static bool refresh(struct appender *a, struct refusal *r)
 void appenders_forget(struct appenders *all, const char *topic)
 {
 	pthread_mutex_lock(&all->lock);
-	LIST_FOREACH(pos, &all->all) {
-		struct appender *a = LIST_ENTRY(pos, struct appender, link);
-
+	LIST_FOREACH_ENTRY(struct appender, a, &all->all, link) {
 		pthread_mutex_lock(&a->lock);
 		if (!strcmp(a->topic, topic))
 			a->part_cnt = 0;

@@ -301,9 +301,7 @@ void lanes_fini(struct lanes *all)
 void lanes_tick(struct lanes *all)
 {
 	pthread_mutex_lock(&all->lock);
-	LIST_FOREACH(at, &all->all) {
-		struct lane *l = LIST_ENTRY(at, struct lane, link);
-
+	LIST_FOREACH_ENTRY(struct lane, l, &all->all, link) {
 		if (!l->busy_ms || clock_read_ms(CLOCK_MONOTONIC) - l->busy_ms < STALLED_MS)
 			continue;
 		LIST_FOREACH_SAFE(pos, tmp, &l->riders) {

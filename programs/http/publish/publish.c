@@ -296,10 +296,9 @@ static bool send_large(struct records *rs)
 	uint64_t *order = calloc(rs->cnt, sizeof(*order));
 	uint32_t *parts = calloc(rs->cnt, sizeof(*parts));
 	struct place *places = calloc(rs->cnt, sizeof(*places));
-	struct buf lines;
+	struct buf lines = { 0 };
 	bool good = order && parts && places;
 
-	buf_init(&lines);
 	for (uint32_t i = 0; good && i < rs->cnt; i++)
 		order[i] = (rs->is_json ? (uint64_t)AT(rs->parts, uint32_t)[i] << 32 : 0) | i;
 	if (good && rs->is_json)

@@ -143,14 +143,13 @@ static bool sort_list(struct request *q, struct buf *list)
 {
 	size_t cnt = text_line_cnt(list), pos = 0;
 	struct registered *v = calloc(cnt + 1, sizeof(*v));
-	struct buf sorted;
+	struct buf sorted = { 0 };
 
 	if (!v)
 		return refuse(&q->refusal, ENOMEM, "not enough memory to list the schemas");
 	for (size_t i = 0; i < cnt; i++)
 		registry_next(list, &pos, &v[i]);
 	qsort(v, cnt, sizeof(*v), compare);
-	buf_init(&sorted);
 	for (size_t i = 0; i < cnt; i++)
 		buf_printf(&sorted, "%.*s\n", (int)v[i].line.len, v[i].line.text);
 	free(v);

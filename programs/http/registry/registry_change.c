@@ -185,10 +185,9 @@ bool call_schema_find(struct request *q, struct answer *a)
 	struct sent sent = { 0 };
 	struct buf line = { 0 };
 	uint64_t last = 0;
-	bool good;
+	bool good = sent_take(q, &sent) && find_last(q, &last) &&
+		    ((!last && !how.with_deleted) || sent_look_up(q, &sent, how, &line, &s));
 
-	good = sent_take(q, &sent) && find_last(q, &last) &&
-	       ((!last && !how.with_deleted) || sent_look_up(q, &sent, how, &line, &s));
 	/* No version equals an invalid schema. The broker's message says why it is invalid. */
 	if (!good && q->refusal.err == EBADMSG) {
 		registry_refuse_as(q, 404, REGISTRY_NO_SCHEMA);
@@ -378,11 +377,10 @@ bool call_subject_delete(struct request *q, struct answer *a)
 static bool purge_version(struct request *q, uint64_t version, uint64_t id)
 {
 	struct registered s, found = { 0 };
-	struct buf list;
+	struct buf list = { 0 };
 	bool good;
 
 	q->refusal = (struct refusal){ 0 };
-	buf_init(&list);
 	good = registry_read_deleted(q, &list);
 	for (size_t pos = 0; good && registry_next(&list, &pos, &s);)
 		if (registry_is_of(&s, q->name) && s.version == version && s.id == id)
@@ -398,9 +396,8 @@ bool call_version_delete(struct request *q, struct answer *a)
 {
 	bool is_permanent = registry_is_set(q, "permanent"), good;
 	struct registered s = { 0 };
-	struct buf list;
+	struct buf list = { 0 };
 
-	buf_init(&list);
 	/* After a soft delete of "latest", the permanent delete must not hit the version before. */
 	good = (is_permanent ? registry_find_any : registry_find)(q, q->more, &list, &s) &&
 	       delete_version(q, &s, is_permanent);

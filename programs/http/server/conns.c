@@ -69,8 +69,7 @@ void conns_tick(struct conns *cs)
 	int64_t now_ms = clock_read_ms(CLOCK_MONOTONIC);
 
 	pthread_mutex_lock(&cs->lock);
-	LIST_FOREACH(pos, &cs->all) {
-		struct conn *c = LIST_ENTRY(pos, struct conn, link);
+	LIST_FOREACH_ENTRY(struct conn, c, &cs->all, link) {
 		uint32_t idle_ms = c->is_over ? MIN(cs->idle_ms, HTTP_OVER_IDLE_MS) : cs->idle_ms;
 
 		if (!c->is_busy && now_ms - c->last_ms >= idle_ms)

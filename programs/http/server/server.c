@@ -192,9 +192,8 @@ static enum MHD_Result send_error(struct exchange *x)
 	const struct refusal *r = &x->q.refusal;
 	struct MHD_Response *response;
 	char seconds[16];
-	struct buf body;
+	struct buf body = { 0 };
 
-	buf_init(&body);
 	problem_put(r, &body);
 	response = MHD_create_response_from_buffer(body.len, body.data, MHD_RESPMEM_MUST_FREE);
 	if (!response)

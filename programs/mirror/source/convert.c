@@ -260,9 +260,8 @@ static int check_records(struct converter *v, int64_t *ret_min_ms, int64_t *ret_
 {
 	const struct wire_batch *b = &v->batch;
 	int64_t next = b->base_offset, min_ms = INT64_MAX, max_ms = INT64_MIN;
-	struct cursor c;
+	struct cursor c = cur_of(b->records, b->records_len);
 
-	cur_init(&c, b->records, b->records_len);
 	for (uint32_t i = 0; i < b->cnt; i++) {
 		struct record rec;
 		int r;
@@ -347,9 +346,8 @@ static struct aborted *find_aborted(const struct converter *v)
 	const struct aborted key = { v->batch.producer_id, batch_end(&v->batch) - 1, false };
 	size_t low = ARRAY_SEARCH(i, 0, v->in.aborted_cnt,
 				  compare_aborted(&v->in.aborted[i], &key) <= 0);
-	struct aborted *a;
+	struct aborted *a = low ? &v->in.aborted[low - 1] : NULL;
 
-	a = low ? &v->in.aborted[low - 1] : NULL;
 	return a && key.producer_id >= 0 && a->producer_id == key.producer_id && !a->has_ended
 		       ? a
 		       : NULL;

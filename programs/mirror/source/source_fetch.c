@@ -260,11 +260,9 @@ static void get_topics(struct call *q, struct lane *l, struct delivery *d)
 
 static void on_moved(struct lane *l, struct pull *p)
 {
-	list_remove(&p->moved_link);
-	list_put(&l->moved, &p->moved_link);
+	list_move(&l->moved, &p->moved_link);
 	/* A source without sessions serves the partitions in the order of the request. */
-	list_remove(&p->link);
-	list_put(&l->fetching, &p->link);
+	list_move(&l->fetching, &p->link);
 }
 
 /* Returns false if the first batch shows that the pull must stop. */

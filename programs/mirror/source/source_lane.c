@@ -66,8 +66,7 @@ void source_lane_join(struct source_node *n, struct pull *p)
 
 static void start_fetching(struct lane *l, struct pull *p, bool is_confirmed)
 {
-	list_remove(&p->link);
-	list_put(&l->fetching, &p->link);
+	list_move(&l->fetching, &p->link);
 	p->is_confirmed = is_confirmed;
 	p->is_probing = !is_confirmed && p->epoch >= 0;
 	l->has_changed = true;
@@ -105,8 +104,7 @@ static size_t collect(struct source *s, struct lane *l, enum pull_check check)
 			continue;
 		v[cnt++] = v[i];
 		p->refs++;
-		list_remove(&p->link);
-		list_put(&l->checking, &p->link);
+		list_move(&l->checking, &p->link);
 	}
 	all.len = cnt * sizeof(*v);
 	buf_fini(&l->places);

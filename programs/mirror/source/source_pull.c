@@ -325,8 +325,7 @@ void source_pulls_step(struct source *s)
 			s->seek_ms = MIN(s->seek_ms, p->retry_ms);
 			continue;
 		}
-		list_remove(pos);
-		list_put(&s->seeking, pos);
+		list_move(&s->seeking, pos);
 	}
 	if (!c)
 		source_pulls_retry(s, &s->seeking, failure);

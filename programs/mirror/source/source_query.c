@@ -61,9 +61,8 @@ static bool set_items(struct source *s, struct query *y, size_t cnt)
 
 static void read_items(struct source *s, struct query *y)
 {
-	struct cursor c;
+	struct cursor c = cur_of(y->rows.data, y->rows.len);
 
-	cur_init(&c, y->rows.data, y->rows.len);
 	for (size_t i = 0; i < y->cnt && mirror_row_next(&c, &y->items[i].row); i++) {
 		struct item *it = y->order[i] = &y->items[i];
 		char name[TOPIC_TEXT_LEN];
@@ -105,11 +104,10 @@ static void list_brokers(struct source *s, struct query *y)
 int source_query_start(struct source *s, const struct mirror_message *m)
 {
 	struct mirror_row row;
-	struct cursor c;
 	struct query *y;
+	struct cursor c = cur_of(m->data.text, m->data.len);
 	size_t cnt = 0;
 
-	cur_init(&c, m->data.text, m->data.len);
 	while (mirror_row_next(&c, &row))
 		cnt++;
 	if (c.err || m->kind >= QUERY_CNT)
@@ -169,9 +167,8 @@ static void put_groups(struct source *s, const struct query *y, struct buf *out)
 {
 	struct mirror_row row, *v;
 	struct buf all = { 0 };
-	struct cursor c;
+	struct cursor c = cur_of(y->results.data, y->results.len);
 
-	cur_init(&c, y->results.data, y->results.len);
 	while (mirror_row_next(&c, &row))
 		buf_put(&all, &row, sizeof(row));
 	source_check(s, &all);

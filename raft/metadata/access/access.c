@@ -108,9 +108,8 @@ void access_apply(struct access *a, const void *sections, size_t len)
 
 void access_encode(const struct access *a, struct buf *out)
 {
-	struct buf changes;
+	struct buf changes = { 0 };
 
-	buf_init(&changes);
 	for (unsigned i = 0; i < ACCESS_TABLE_CNT; i++) {
 		buf_reset(&changes);
 		if (a->tables[i])
@@ -123,7 +122,7 @@ void access_encode(const struct access *a, struct buf *out)
 int access_decode(const void *sections, size_t len, struct access *a)
 {
 	char message[SENTENCE_MAX];
-	struct buf again;
+	struct buf again = { 0 };
 	int r = access_check_framing(sections, len);
 
 	PRE(!access_is_used(a));
@@ -134,7 +133,6 @@ int access_decode(const void *sections, size_t len, struct access *a)
 		return r == -ENOMEM ? r : -EBADMSG;
 	access_apply(a, sections, len);
 	/* One state has one encoding. */
-	buf_init(&again);
 	access_encode(a, &again);
 	r = buf_err(&again);
 	if (!r && (again.len != len || (len && memcmp(again.data, sections, len) != 0)))

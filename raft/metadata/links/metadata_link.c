@@ -161,9 +161,8 @@ static int check_job(const struct metadata_link *l, const struct link_change *c,
 static int check_marks(struct word data, char ret_message[SENTENCE_MAX])
 {
 	struct mirror_mark mark;
-	struct cursor c;
+	struct cursor c = cur_of(data.text, data.len);
 
-	cur_init(&c, data.text, data.len);
 	while (mirror_mark_next(&c, &mark))
 		continue;
 	return c.err ? sentence_refuse(ret_message, "malformed marks") : 0;

@@ -200,9 +200,8 @@ void metadata_mark_mirrors(struct metadata *md, const struct metadata_cmd *cmd,
 {
 	struct metadata_topic *t;
 	struct mirror_mark k;
-	struct cursor c;
+	struct cursor c = cur_of(cmd->link.data.text, cmd->link.data.len);
 
-	cur_init(&c, cmd->link.data.text, cmd->link.data.len);
 	while (mirror_mark_next(&c, &k)) {
 		t = metadata_catalog_live_topic(md, k.topic_id);
 		if (!metadata_is_mirror_of(t, cmd->link.serial) || k.partition >= t->partition_cnt)

@@ -45,11 +45,10 @@ unsigned metadata_value_since(enum setting_owner owner, unsigned setting, int64_
 		owner = SETTING_OF_TOPIC;
 		setting = override_topic_setting(setting);
 	}
-	for (const struct value_range *r = ranges; r < ranges + ARRAY_CNT(ranges); r++) {
+	for (const struct value_range *r = ranges; r < ranges + ARRAY_CNT(ranges); r++)
 		if (r->owner == owner && r->setting == setting && value >= r->min &&
 		    value <= r->max)
 			return MAX(since, r->version);
-	}
 	return since;
 }
 

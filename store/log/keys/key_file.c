@@ -75,9 +75,8 @@ int key_head_decode(const uint8_t in[KEY_HEAD_LEN], const struct key_file_id *id
 		    struct key_head *ret)
 {
 	struct key_coverage *c = &ret->covered;
-	struct cursor cur;
+	struct cursor cur = cur_of(in, KEY_HEAD_LEN);
 
-	cur_init(&cur, in, KEY_HEAD_LEN);
 	if (cur_get_le32(&cur) != MAGIC || cur_get_le32(&cur) != VERSION ||
 	    cur_get_le64(&cur) != hash_xxh3_seed(in + 16, KEY_HEAD_LEN - 16, id->salt) ||
 	    cur_get_le64(&cur) != (uint64_t)id->start || cur_get_le64(&cur) != (uint64_t)id->end)

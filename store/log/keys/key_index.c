@@ -388,8 +388,7 @@ void plog_keys_wake(struct plog *p)
 	    (!list_is_empty(&k->link) && !k->is_resting))
 		return;
 	k->is_resting = false;
-	list_remove(&k->link);
-	list_put(&k->pool->queue, &k->link);
+	list_move(&k->pool->queue, &k->link);
 }
 
 void plog_keys_attach(struct plog *p, struct key_pool *pool)

@@ -17,8 +17,7 @@ static uint32_t hash_of(uint64_t salt, uint32_t number)
 
 static void touch(struct key_scratch *s, struct key_cached *c)
 {
-	list_remove(&c->link);
-	list_put(&s->lru, &c->link);
+	list_move(&s->lru, &c->link);
 }
 
 /* Returns an unused entry, which is the first in s->lru, or NULL. */

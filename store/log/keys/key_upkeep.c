@@ -107,8 +107,7 @@ static void postpone(struct plog *p, int err)
 	k->logged_err = err;
 	k->pool->failure_cnt++;
 	k->is_resting = false;
-	list_remove(&k->link);
-	list_put(&k->pool->failed, &k->link);
+	list_move(&k->pool->failed, &k->link);
 }
 
 static int step_merge(struct key_pool *pool)

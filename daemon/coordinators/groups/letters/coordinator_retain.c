@@ -97,9 +97,8 @@ void coord_schedule_reports(struct coordinator *c)
 
 void coordinator_on_unfinished(struct coordinator *c, uint32_t node, const void *data, size_t len)
 {
-	struct cursor in;
+	struct cursor in = cur_of(data, len);
 
-	cur_init(&in, data, len);
 	while (c && cur_left(&in)) {
 		const uint8_t *id = cur_get(&in, 16);
 		uint32_t report_len = cur_get_le32(&in);
@@ -125,9 +124,8 @@ void coordinator_on_unfinished(struct coordinator *c, uint32_t node, const void 
 static int64_t reported_offset(const struct coord_group *g, const struct be_topic *t,
 			       uint32_t partition)
 {
-	struct cursor in;
+	struct cursor in = cur_of(g->report.data, g->report.len);
 
-	cur_init(&in, g->report.data, g->report.len);
 	while (cur_left(&in)) {
 		const uint8_t *id = cur_get(&in, 16);
 		uint32_t cnt = cur_get_le32(&in);

@@ -475,12 +475,9 @@ int64_t coordinator_oldest_redrive_ms(const struct coordinator *c, uint32_t shar
 {
 	int64_t oldest_ms = INT64_MAX;
 
-	LIST_FOREACH(pos, &c->redrive_jobs) {
-		const struct redrive_job *j = LIST_ENTRY(pos, struct redrive_job, link);
-
+	LIST_FOREACH_ENTRY(const struct redrive_job, j, &c->redrive_jobs, link)
 		if (j->phase == PHASE_DECIDED && coord_shard(c, j->g) == &c->shards[shard])
 			oldest_ms = MIN(oldest_ms, j->began_ms);
-	}
 	return oldest_ms;
 }
 

@@ -42,7 +42,7 @@ static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 {
 	int64_t keep_ms = c->host->config.offsets_retention_minutes * 60000;
 	struct be_topic **topics;
-	struct buf buf;
+	struct buf buf = { 0 };
 	uint32_t cnt;
 
 	/* The marks of a redrive can be needed even if their offset is before the log start. */
@@ -50,7 +50,6 @@ static void expire(struct coordinator *c, struct coord_group *g, int64_t now_ms)
 	    group_member_cnt(g->core) || group_settings(g->core)->keeps_offsets ||
 	    now_ms - g->emptied_ms < keep_ms)
 		return;
-	buf_init(&buf);
 	topics = coord_topics(c, g, &buf, &cnt);
 	for (uint32_t i = 0; i < cnt; i++)
 		expire_topic(c, g, topics[i], now_ms - keep_ms);

@@ -367,8 +367,7 @@ void coordinator_step_holds(struct coordinator *c)
 {
 	LIST_FOREACH_SAFE(pos, tmp, &c->hold_requests)
 		advance(c, LIST_ENTRY(pos, struct hold_request, link));
-	LIST_FOREACH(pos, &c->holds) {
-		struct coord_hold *h = LIST_ENTRY(pos, struct coord_hold, link);
+	LIST_FOREACH_ENTRY(struct coord_hold, h, &c->holds, link) {
 		struct hold_message ask = { .op = HOLD_ASK,
 					    .flags = h->is_orphaned ? HOLD_IS_ORPHANED : 0,
 					    .token = h->token };

@@ -26,9 +26,7 @@ static int await(int result, struct be_why *why)
 {
 	if (!result || result == -EINPROGRESS || result == -EEXIST)
 		return why_fail(why, -EAGAIN, "the group is still being created");
-	snprintf(why->text, sizeof(why->text), "the group cannot be created: %s",
-		 log_errno_name(result));
-	return result;
+	return why_fail(why, result, "the group cannot be created: %s", log_errno_name(result));
 }
 
 static int store(struct coordinator *c, struct coord_group *g, struct group_import *import)

@@ -44,9 +44,7 @@ static void seek(struct coordinator *c, struct coord_group *g, struct be_partiti
 {
 	uint32_t slot = group_holder(g->core, p->topic->id, p->number);
 
-	LIST_FOREACH(pos, &g->members) {
-		struct be_member *m = LIST_ENTRY(pos, struct be_member, link);
-
+	LIST_FOREACH_ENTRY(struct be_member, m, &g->members, link) {
 		if (m->slot != slot || !m->is_stream)
 			continue;
 		note_loss(g, p, off);

@@ -78,10 +78,9 @@ void coordinator_order_offsets(const struct coordinator *c, struct be_group *bg,
 	uint64_t order = g->order + 1;
 	struct kafka_commit k;
 	const uint8_t *id;
+	struct cursor in = cur_of(entries, len);
 	uint32_t partition;
-	struct cursor in;
 
-	cur_init(&in, entries, len);
 	while ((id = coord_decode_offset(&in, &partition, &k))) {
 		k.order = order;
 		encode_offset(id, partition, &k, out);
@@ -136,10 +135,9 @@ static const uint8_t *next_entry(struct cursor *entries, uint32_t *ret_partition
 struct word coordinator_take_offsets(struct word *entries, size_t len, uint32_t *ret_cnt)
 {
 	struct word some = *entries;
+	struct cursor in = cur_of(entries->text, entries->len);
 	uint32_t partition;
-	struct cursor in;
 
-	cur_init(&in, entries->text, entries->len);
 	for (*ret_cnt = 0; cur_left(&in) && in.pos < len; ++*ret_cnt)
 		if (!next_entry(&in, &partition))
 			ASSERT(!"this broker has encoded the entries");
@@ -151,10 +149,7 @@ struct word coordinator_take_offsets(struct word *entries, size_t len, uint32_t 
 static struct cursor entries_of(const struct list *link)
 {
 	const struct buf *b = &LIST_ENTRY(link, struct pending_offsets, link)->entries;
-	struct cursor entries;
-
-	cur_init(&entries, b->data, b->len);
-	return entries;
+	return cur_of(b->data, b->len);
 }
 
 int coord_wait_pending(struct read_ctx *rc, struct coordinator *c, const struct coord_group *g,

@@ -59,12 +59,10 @@ int coordinator_check_offsets(struct read_ctx *rc, struct coordinator *c, struct
 		r = why_fail(why, -EMEDIUMTYPE,
 			     "the group is a queue, which has no offsets that a transaction could "
 			     "commit: write to ack after the commit");
-	if (!r && commits_by_reading(g)) {
-		snprintf(why->text, sizeof(why->text),
-			 "the group commits automatically; set commit=manual in its config to "
-			 "commit in transactions");
-		r = -EINVAL;
-	}
+	if (!r && commits_by_reading(g))
+		r = why_fail(why, -EINVAL,
+			     "the group commits automatically; set commit=manual in its config to "
+			     "commit in transactions");
 	request_lines_init(&lines, text, len);
 	while (!r && (r = commit_line_next(&lines, &l, why->text)) > 0)
 		r = check_line(c, g, &l, &p, why);

@@ -21,9 +21,8 @@ void hold_message_encode(const struct hold_message *m, struct buf *out)
 int hold_message_decode(const void *data, size_t len, struct hold_message *ret)
 {
 	struct hold_message m;
-	struct cursor c;
+	struct cursor c = cur_of(data, len);
 
-	cur_init(&c, data, len);
 	m.op = (enum hold_op)cur_get_u8(&c);
 	m.flags = cur_get_u8(&c);
 	m.token = cur_get_le64(&c);

@@ -50,9 +50,8 @@ static struct word find_header(const struct record *rec, const char *wanted)
 {
 	uint32_t name_len, value_len;
 	const uint8_t *name, *value;
-	struct cursor in;
+	struct cursor in = cur_of(rec->headers, rec->headers_len);
 
-	cur_init(&in, rec->headers, rec->headers_len);
 	while (cur_left(&in) && !record_header_next(&in, &name, &name_len, &value, &value_len))
 		if (word_is((struct word){ (const char *)name, name_len }, wanted) &&
 		    value_len <= INT16_MAX)

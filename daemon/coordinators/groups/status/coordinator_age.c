@@ -70,8 +70,7 @@ static void probe_step(struct probe *probe)
 		result = read_first(probe, &got);
 	c->probes.work += READ_WORK + (result == READ_RECORDS ? got.batch->head.cnt : 0);
 	if (result == READ_NOT_YET) {
-		list_remove(&probe->link);
-		list_put(&c->probes.loading, &probe->link);
+		list_move(&c->probes.loading, &probe->link);
 		c->probes.load_cnt++;
 		return;
 	}

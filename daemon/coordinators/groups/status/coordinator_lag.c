@@ -5,10 +5,9 @@
 
 bool coord_is_begun(const struct coord_group *g, const struct be_topic *t)
 {
-	for (uint32_t i = 0; i < t->part_cnt; i++) {
+	for (uint32_t i = 0; i < t->part_cnt; i++)
 		if (group_offset_find(g->core, t->id, i))
 			return true;
-	}
 	return false;
 }
 
