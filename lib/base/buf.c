@@ -146,7 +146,7 @@ void buf_consume(struct buf *b, size_t len)
 
 void cur_init(struct cursor *c, const void *data, size_t len)
 {
-	*c = cur_of(data, len);
+	*c = (struct cursor){ .data = data, .len = len };
 }
 
 size_t cur_left(const struct cursor *c)
