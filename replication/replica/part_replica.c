@@ -423,6 +423,11 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 		/* The leader that moved the start of this empty mirror has been replaced since. */
 		if (r == -ERANGE && !log->end_pos && log->start_offset > a->start)
 			return restart_log(pr, a, NULL, 0);
+		/* A start in a compaction gap has the position of the next record. This leader may
+		 * still have the record there. Its next response restarts the log at its start. */
+		if (r == -ERANGE && log->next_offset == log->start_offset &&
+		    log->start_pos > a->start_pos && part_may_drop_records(pr))
+			return restart_log(pr, &(struct replica_answer){ 0 }, NULL, 0);
 		all->copies.in_bytes += r ? 0 : len;
 		remember_end(pr);
 		part_report_log(pr);
