@@ -361,7 +361,7 @@ static int begin_read(struct fs *fs, struct fs_req *req, struct handle *h, uint6
 	if (f->is_taken || (h->options.take && pos))
 		return pos < worker_text_end(f) && f->is_taken ? 0 : -ENOMSG;
 	if (!f->worker)
-		return h->options.take ? request_take(fs_reading(req, true), fs, h, &f->opener, why)
+		return h->options.take ? request_take(&req->attempts.read, fs, h, &f->opener, why)
 				       : -EINVAL;
 	if (!f->is_cut)
 		return is_stream(h) ? place(fs, req, h, pos) : 0;

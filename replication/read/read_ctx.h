@@ -28,8 +28,8 @@ enum read_miss : uint8_t {
 };
 
 struct read_ctx {
-	/* A read waits for the disk instead of returning -EAGAIN. It never waits for another broker
-	 * or for the bucket. */
+	/* A read of an open log waits for the disk instead of returning -EAGAIN. It never waits for
+	 * another broker or for the bucket. */
 	bool may_block;
 	/* The last miss. A caller may go on after -EAGAIN, so that all its loads start at once. */
 	enum read_miss miss;
@@ -40,6 +40,8 @@ struct read_ctx {
 
 /* For a caller that cannot wait. After -EAGAIN, it gives up or polls. */
 #define READ_NOW (&(struct read_ctx){ .may_block = true })
+/* For a caller that does without the result rather than wait for the disk. */
+#define READ_CACHED (&(struct read_ctx){})
 
 static inline int read_misses(struct read_ctx *rc, enum read_miss miss)
 {
@@ -52,7 +54,8 @@ uint64_t parts_round(const struct parts *all);
 /* Lets the requests with MISS_HELD try again. */
 void parts_let_go(struct parts *all);
 /* Call after -EAGAIN to load the missing data. Returns -EINPROGRESS and completes the token later.
- * Returns 0 if the data cannot be loaded in the background; then retry with may_block. */
+ * Returns 0 if the data cannot be loaded in the background; then retry with may_block.
+ * Without a token, it only starts the load. */
 MUST_CHECK int part_fetch(struct read_ctx *rc, struct parts *all, struct completion *token);
 /* Call instead after a read of p has returned -EAGAIN, in a request that also serves other
  * partitions. Returns true if the records are being downloaded from the bucket. Readers of p are

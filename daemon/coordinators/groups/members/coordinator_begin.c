@@ -289,7 +289,7 @@ void be_member_drained(struct host *host, struct be_member *m, struct be_partiti
 	if (coord_commit_mode(m) == BE_COMMIT_MANUAL || group_offset_reaches(now, off) ||
 	    !group_holds(m->g->core, m->slot, p->topic->id, p->number, NULL))
 		return;
-	o = coord_commit(READ_NOW, c, m->g, p, off);
+	o = coord_commit(READ_CACHED, c, m->g, p, off);
 	r = coord_write_offsets(c, m->g, &o, 1);
 	if (r)
 		LOG_AT(LOG_WARN, m->g->be.name, r, "cannot commit the end offset of %s %u",

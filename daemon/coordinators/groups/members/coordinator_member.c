@@ -592,7 +592,7 @@ static int commit_to(struct coordinator *c, struct be_member *m, struct be_parti
 
 	if (group_offset_reaches(now, off))
 		return 0;
-	o = coord_commit(READ_NOW, c, m->g, p, off);
+	o = coord_commit(READ_CACHED, c, m->g, p, off);
 	coord_set_read_epoch(c, m->g, p, &o);
 	r = coord_write_offsets(c, m->g, &o, 1);
 	if (!r) {

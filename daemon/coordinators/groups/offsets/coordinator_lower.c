@@ -246,7 +246,7 @@ void coord_note_read(struct coord_group *g, struct be_partition *p, int64_t end)
 	if (!read || read->end == end)
 		return;
 	if (!read->end || read->epoch != part_leader_epoch(p))
-		read->epoch = be_epoch_before(READ_NOW, p, end);
+		read->epoch = be_epoch_before(READ_CACHED, p, end);
 	if (read->epoch < 0)
 		read->epoch = part_leader_epoch(p);
 	read->end = end;
