@@ -5,7 +5,7 @@
  * it in the same way.
  *
  * Only the assembly of the broker includes this header: daemon/broker/, daemon/cluster/ and
- * daemon/process/.
+ * daemon/process/, and tiering, which fills in its own events.
  */
 #ifndef TOPICFS_REPLICATION_DRIVER_H
 #define TOPICFS_REPLICATION_DRIVER_H
@@ -125,7 +125,7 @@ bool parts_step(struct parts *all);
 bool parts_have_more(const struct parts *all);
 /* Whether a writer on this mount is waiting for other brokers. */
 bool parts_wait(const struct parts *all);
-/* Resumes those appends, and replication, after STORE_DRAINED. */
+/* Resumes delayed appends and replication after STORE_DRAINED. */
 void parts_on_drained(struct parts *all);
 /* Call at the end of each round. Sends the responses and requests that have become due. */
 void parts_replica_step(struct parts *all, int64_t mono_us);

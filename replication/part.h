@@ -317,7 +317,7 @@ MUST_CHECK enum read_verdict part_back(struct read_ctx *rc, struct be_partition 
 MUST_CHECK enum read_verdict part_back_offsets(struct read_ctx *rc, struct be_partition *p,
 					       int64_t offset, int64_t n, int64_t *ret_offset,
 					       int64_t *ret_cnt);
-/* Whether no record is left from this offset on. The log must be open and local. */
+/* Whether no record is left from this offset on. The log must be open and local. It may block. */
 bool part_is_drained(struct be_partition *p, int64_t offset);
 /* Whether only skips are left from this offset on. It is false if the answer would need to wait. */
 bool part_has_only_skips(struct be_partition *p, int64_t offset);
@@ -327,7 +327,7 @@ bool part_has_whole_history(struct be_partition *p);
 
 /* Decodes the batch that contains `offset`, or the next one. The result is borrowed until the next
  * read of any partition. PART_AT_END before the view's end proves that no record is left up to that
- * end. Code outside the mount reads through a cursor instead (part_cursor.h). */
+ * end. A job that must not skip records reads through a cursor (part_cursor.h). */
 MUST_CHECK enum read_verdict part_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset,
 					const struct batch **ret);
 /* Gets a batch that the view hides until its sync, or until this replica learns that it is
@@ -419,7 +419,7 @@ uint64_t parts_source_changes(const struct parts *all);
  * is unknown or the partition is read locally. */
 int32_t part_remote_epoch(const struct be_partition *p);
 /* Finds how far a remote log still has the records that it had before `offset` in the given epoch.
- * Returns -EAGAIN, or -ENODATA if the view does not reach that far yet. */
+ * It returns PART_AT_END if the view does not reach that far yet. */
 MUST_CHECK enum read_verdict part_remote_kept(struct read_ctx *rc, struct be_partition *p,
 					      int64_t offset, int32_t epoch, int64_t *ret);
 /* The leader epoch of a single broker. The setter applies to logs that are opened later, and

@@ -1,6 +1,6 @@
 /* Declarations that only the part*.c files share. */
-#ifndef TOPICFS_DAEMON_PART_IMPL_H
-#define TOPICFS_DAEMON_PART_IMPL_H
+#ifndef TOPICFS_REPLICATION_PART_IMPL_H
+#define TOPICFS_REPLICATION_PART_IMPL_H
 
 #include "replication/parts.h"
 #include "store/log/plog.h"

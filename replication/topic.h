@@ -95,7 +95,7 @@ struct be_topic {
 	bool has_stray_key;   /* a local log has a key of another partition (part_key_home.h) */
 	struct topic_erasure erasure;
 	char *schema; /* owned; the subject that values are validated against, or NULL */
-	struct plog_config *log_config; /* owned; private to part.c */
+	struct plog_config *log_config; /* owned; the settings of its logs */
 	struct tier_topic *tiering; /* daemon/tiering's; NULL if tiered storage was never enabled */
 	struct mirror_topic *mirror; /* daemon/mirrors's; NULL if it has never been a mirror */
 	bool is_mirror;		     /* or is becoming one: no transaction may commit */

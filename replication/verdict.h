@@ -2,8 +2,8 @@
  * The verdicts of appends and reads.
  *
  * Brokers exchange them as negative errnos, so a verdict has the value of its errno. Both types can
- * also hold the errors that have no special meaning here, such as -ENOMEM or -ENOSPC. Code that
- * acts on a verdict uses its name, and the front ends choose the error that a client sees.
+ * also hold the errors that have no special meaning here, such as -ENOMEM or -ENOSPC. A verdict can
+ * therefore pass through code that returns errnos, and the front ends choose what a client sees.
  */
 #ifndef TOPICFS_REPLICATION_VERDICT_H
 #define TOPICFS_REPLICATION_VERDICT_H

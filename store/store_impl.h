@@ -1,7 +1,7 @@
 /*
- * The inside of the store. struct store holds what all its parts share: the disk, the partitions,
- * the clock and the events. The journal, recovery and each background job own their state, and
- * their headers explain them. upkeep.c gives each part its ticks and its completed requests.
+ * The inside of the store. struct store holds what is shared: the disk, the partitions (struct
+ * part), the clock and the events. The journal, recovery and each background job own their state,
+ * and their headers explain them. upkeep.c gives each its ticks and its completed requests.
  */
 #ifndef TOPICFS_STORE_STORE_IMPL_H
 #define TOPICFS_STORE_STORE_IMPL_H
@@ -35,7 +35,7 @@
 #define STORE_DEBT_AGE_MS 5
 /* Where that is not possible now, it is tried again after this time. */
 #define STORE_DEBT_RETRY_MS 50
-/* The same of what is copied out of cleaned segments. */
+/* A partition is synced after this many bytes were copied out of compacted segments. */
 #define STORE_CLEANED_BYTES (4U * MIB)
 /* Partitions from which on a stop has the file system write out all of them at once. */
 #define STORE_SYNC_ALL_PARTS 16U
@@ -196,8 +196,8 @@ struct store {
 	struct {
 		unsigned unsynced_cnt; /* the parts with has_unsynced_cut */
 		bool has_waiters;      /* the next completed request sends STORE_DRAINED */
-		/* Counts of the erasures in `debts` and the removals of `spool`. req is in flight
-		 * if submitted > synced. */
+		/* Counts of the erasures in the debts file and the removals of the spool. req is in
+		 * flight if submitted > synced. */
 		uint64_t erased, submitted, synced;
 		struct disk_req req;
 	} cuts;
@@ -244,7 +244,7 @@ MUST_CHECK int store_part_get(struct store *s, const uint8_t topic_id[16], uint3
 /* Takes it out of the table; it stays in memory. */
 void store_part_unlink(struct store *s, struct part *part);
 
-/* store.c */
+/* store.c and events.c */
 void store_part_free(struct store *s, struct part *part);
 struct part *store_part_of(struct plog *p);
 /* Books an append: debts, dirty bytes, the reserve. */
@@ -300,7 +300,7 @@ static inline bool store_is_missing(int err)
 	return err == -ENOENT || disk_is_no_file(err);
 }
 
-/* files.c */
+/* files.c, and store_claim_dir() of jobs/delete.c */
 /* store_read_file(), store_write_file() and store_stand_by() for helper threads. */
 MUST_CHECK int files_read(struct disk *d, const char *path, struct buf *b);
 MUST_CHECK int files_write(struct disk *d, const char *path, const void *data, size_t len);

@@ -434,7 +434,7 @@ static bool is_readable(struct read_ctx *rc, struct fs *fs, struct handle *h)
 
 	if (!h->view.has_at || h->is_resumed || has_unread(h, 1) || !h->topic->has_key_index)
 		return true;
-	err = fill(&(struct read_ctx){}, h, 1, true);
+	err = fill(READ_CACHED, h, 1, true);
 	return err != -ENODATA || has_unread(h, 1);
 }
 

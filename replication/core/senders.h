@@ -65,7 +65,7 @@ struct append_answer {
 	uint32_t id;
 	/* An enum append_verdict, or -EAGAIN if this is not the leader. */
 	int32_t err;
-	/* Of the first record. If cnt was 0: the log end, and receipts_count_lost(). */
+	/* Of the first record. If cnt was 0: the log end, and the result of receipts_check(). */
 	int64_t offset, timestamp_ms;
 	bool is_stamped;    /* all records got that timestamp */
 	char sentence[256]; /* the error message, or "" */

@@ -48,9 +48,9 @@ MUST_CHECK int key_item_decode(struct cursor *c, struct key_record *room, struct
 /*
  * Checks the condition of an append by key against the whole log from the view's start on.
  *
- * APPEND_CONFLICT  The key has a record at or after the expected offset, which is not 0. Once that
- * record is committed, the condition can never hold again. APPEND_TOO_EARLY    Any other mismatch.
- * A later record can still make the condition hold.
+ * APPEND_CONFLICT means that the key has a record at or after the expected offset, which is not 0.
+ * Once that record is committed, the condition can never hold again. Any other mismatch is
+ * APPEND_TOO_EARLY, because a later record can still make the condition hold.
  *
  * Both set *ret_end to the offset after the key's newest record, or to 0 if it has none.
  */

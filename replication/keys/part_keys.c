@@ -29,7 +29,7 @@ static int decode(struct part_remote *remote, const struct question *q, int64_t 
 	if (r != -EBADMSG)
 		return r;
 	snprintf(remote->fault, sizeof(remote->fault), "a replica has sent a malformed record");
-	return -EIO;
+	return PART_CORRUPT;
 }
 
 static int next_remotely(struct read_ctx *rc, struct be_partition *p, enum query_kind what,
@@ -47,8 +47,8 @@ static int next_remotely(struct read_ctx *rc, struct be_partition *p, enum query
 
 		/* The responses for the offsets that were passed need not stay in the cache. */
 		if (r)
-			return r == -EAGAIN && what == QUERY_PREFIX_RECORDS && *ret_end > offset
-				       ? -EINPROGRESS
+			return r == PART_MISSED && what == QUERY_PREFIX_RECORDS && *ret_end > offset
+				       ? PART_UNFINISHED
 				       : r;
 		r = decode(remote, q, *ret_end, ret);
 		if (r ? r != PART_AT_END : (*ret)->head.base_offset < remote->view.end)

@@ -2,9 +2,9 @@
  * Reads a partition by key, and wakes the readers of a key. The calls see the partition's view, as
  * those of part.h do, whether the log is local or on another broker. The partition must be open.
  *
- * After -EAGAIN, call part_fetch(), and not part_defer(). It waits for the disk, for another broker
- * or for an index that is being built. -EOPNOTSUPP means that key.index is off, or that the records
- * are only in an object store. part_error() has the message.
+ * After PART_MISSED, call part_fetch(), and not part_defer(). It waits for the disk, for another
+ * broker or for an index that is being built. -EOPNOTSUPP means that key.index is off, or that the
+ * records are only in an object store. part_error() has the message.
  */
 #ifndef TOPICFS_REPLICATION_PART_KEYS_H
 #define TOPICFS_REPLICATION_PART_KEYS_H
@@ -52,7 +52,7 @@ MUST_CHECK enum read_verdict part_key_back(struct read_ctx *rc, struct be_partit
 MUST_CHECK enum read_verdict part_key_list(struct read_ctx *rc, struct be_partition *p,
 					   const struct key_listing *l, struct key_item *ret);
 /* Like part_key_batch(), for all keys with a prefix. It reads the log from `offset` on, and fails
- * with -EINPROGRESS after a slice of work without a match. Call it again from *ret_end. It fails
+ * with PART_UNFINISHED after a slice of work without a match. Call it again from *ret_end. It fails
  * with PART_DELETED also if compaction may have removed a tombstone at or after `offset`. */
 MUST_CHECK enum read_verdict part_prefix_batch(struct read_ctx *rc, struct be_partition *p,
 					       struct record_key prefix, int64_t offset,

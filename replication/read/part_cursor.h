@@ -9,6 +9,8 @@
  *
  * A cursor without that function belongs to a request or a load that is retried as a whole. Its
  * owner may set `request`, and then waits with part_fetch() after READ_NOT_YET.
+ *
+ * A cursor blocks on the disk unless it has CURSOR_NONBLOCKING, or a `request` that may not block.
  */
 #ifndef TOPICFS_REPLICATION_PART_CURSOR_H
 #define TOPICFS_REPLICATION_PART_CURSOR_H
@@ -54,7 +56,7 @@ enum part_cursor_flags {
 	CURSOR_TO_COMMITTED = 1,
 	/* READ_DAMAGED advances past the corruption if no other replica can repair it. */
 	CURSOR_PASSES_DAMAGE = 2,
-	/* It reads with part_batch_stored(), so `recs` may be NULL. */
+	/* It does not expand compressed batches, so `recs` may be NULL. */
 	CURSOR_STORED = 4,
 	/* For a search that must find every batch that was appended. See part_erase.h. */
 	CURSOR_UNFILTERED = 8,

@@ -27,7 +27,7 @@ enum end_certainty : uint8_t {
 /* Whether the end has that certainty now. */
 bool part_end_is(struct be_partition *p, enum end_certainty certainty);
 /*
- * Like part_open(), but does only what that certainty needs. `why` may be NULL.
+ * Like part_open(), but does only what one of these three certainties needs. `why` may be NULL.
  *
  * END_KNOWN     opens the log unless its ends are known.
  * END_FRESH     also fetches a remote view that is older than the request.

@@ -31,15 +31,15 @@ bool part_prefetch_last_epoch(struct part_replica *pr)
 	struct plog *log = pr->part->log;
 	int32_t epoch;
 
-	return end_lookup(pr, READ_STORE(&(struct read_ctx){}, pr->part,
+	return end_lookup(pr, READ_STORE(READ_CACHED, pr->part,
 					 plog_epoch_before(log, log->next_offset, &epoch)));
 }
 
 bool part_prefetch_offset(struct part_replica *pr, int64_t offset)
 {
 	uint64_t pos;
-	int err = READ_STORE(&(struct read_ctx){}, pr->part,
-			     plog_offset_to_pos(pr->part->log, offset, &pos));
+	int err =
+		READ_STORE(READ_CACHED, pr->part, plog_offset_to_pos(pr->part->log, offset, &pos));
 
 	if (!err)
 		pr->miss_cnt = 0;

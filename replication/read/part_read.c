@@ -182,7 +182,7 @@ enum read_verdict part_find_time(struct read_ctx *rc, struct be_partition *p,
 
 	if (p->remote) {
 		r = part_remote_query(rc, p, QUERY_FIND_TIME, v, results);
-		if (!r || r == -EINPROGRESS)
+		if (!r || r == PART_UNFINISHED)
 			*ret_off = results[0];
 		return r;
 	}
@@ -190,9 +190,9 @@ enum read_verdict part_find_time(struct read_ctx *rc, struct be_partition *p,
 		unsigned step_cnt = p->tier->reader.step_cnt;
 
 		r = find_cold_time(rc, p, t, inside, stop, &off);
-		if (r == -EAGAIN && p->tier->reader.step_cnt - step_cnt > SEARCH_STEPS_MAX)
-			r = -EINPROGRESS;
-		if (!r || r == -EINPROGRESS)
+		if (r == PART_MISSED && p->tier->reader.step_cnt - step_cnt > SEARCH_STEPS_MAX)
+			r = PART_UNFINISHED;
+		if (!r || r == PART_UNFINISHED)
 			*ret_off = off;
 		if (r != PART_AT_END)
 			return r;
@@ -684,7 +684,7 @@ static int get_batch(struct read_ctx *rc, struct be_partition *p, int64_t offset
 	/* After a gap left by compaction, the next batch may be uncommitted. */
 	if (!r && b->head.base_offset >= end_of(p))
 		r = PART_AT_END;
-	if (p->remote && r && r != -EAGAIN)
+	if (p->remote && r && r != PART_MISSED)
 		return part_remote_batch(rc, p, offset, ret);
 	if (!r)
 		*ret = b;
@@ -861,9 +861,9 @@ const char *part_error(const struct be_partition *p, int err)
 		return SCOPE_DENIED_TEXT;
 	if (err && err == part_check_erasures(p))
 		return UNVERIFIED_TEXT;
-	if (err == -EHOSTUNREACH && p->remote)
+	if (err == PART_UNREACHABLE && p->remote)
 		return part_remote_fault(p);
-	return err == -EIO || (err == -EHOSTUNREACH && p->tier && p->tier->has_fault)
+	return err == PART_CORRUPT || (err == PART_UNREACHABLE && p->tier && p->tier->has_fault)
 		       ? part_fault(p)
 		       : "";
 }

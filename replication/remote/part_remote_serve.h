@@ -2,8 +2,8 @@
  * Remote read requests and responses. A broker without a current replica sends a request that
  * represents one call of part.h. A broker with a replica makes that call (part_remote_serve.c).
  */
-#ifndef TOPICFS_DAEMON_PART_REMOTE_SERVE_H
-#define TOPICFS_DAEMON_PART_REMOTE_SERVE_H
+#ifndef TOPICFS_REPLICATION_PART_REMOTE_SERVE_H
+#define TOPICFS_REPLICATION_PART_REMOTE_SERVE_H
 
 #include "replication/keys/part_keys.h"
 

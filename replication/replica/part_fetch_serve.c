@@ -94,7 +94,7 @@ static int export_batches(struct part_replica *pr, int64_t offset, uint32_t max_
 	all->exported.serial = 0;
 	buf_reset(&all->batches);
 	all->disk->reads_pending = true;
-	r = READ_STORE(&(struct read_ctx){}, pr->part,
+	r = READ_STORE(READ_CACHED, pr->part,
 		       store_export(all->store, log, offset, max_len, &all->batches, &is.next));
 	all->disk->reads_pending = false;
 	if (!r)

@@ -10,8 +10,8 @@
  * leader is responsible: if it needs a newer fetch, it prompts the follower until one arrives. An
  * idle partition therefore causes no messages.
  */
-#ifndef TOPICFS_DAEMON_PART_REPLICA_H
-#define TOPICFS_DAEMON_PART_REPLICA_H
+#ifndef TOPICFS_REPLICATION_PART_REPLICA_H
+#define TOPICFS_REPLICATION_PART_REPLICA_H
 
 #include "replication/core/flights.h"
 #include "replication/core/replica.h"
