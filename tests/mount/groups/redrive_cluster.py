@@ -61,6 +61,7 @@ with Cluster() as cluster, Mount("client", [node.port for node in cluster]) as c
         return False
 
     wait_until(lambda: succeeds(other, "cluster/control", b"spread\n"), 30)
+    wait_until(lambda: len({p["leader"] for p in other.status("__consumer_offsets")}) == 3, 60)
     for n in range(4):
         name = f"t{n}"
         other.append("cluster/control",
