@@ -402,6 +402,7 @@ void part_expiry_wake(struct be_partition *p)
 		e->scan.fire = on_scan_due;
 		e->watch.fire = on_watch_due;
 		part_cursor_init(&e->cursor, CURSOR_PASSES_DAMAGE | CURSOR_NONBLOCKING, on_cursor);
+		part_cursor_seek(&e->cursor, p, 0, 0);
 	}
 	if (e->ttl_ms != ttl_ms)
 		arm(e, &e->mark, 0);

@@ -112,7 +112,7 @@ enum part_result part_cursor_key_last(struct part_cursor *c, struct be_partition
 MUST_CHECK int part_cursor_require_synced(struct part_cursor *c, const struct part_reading *got);
 /* Makes part_view() valid, and with CURSOR_TO_COMMITTED also current. READ_END is success. */
 enum part_result part_cursor_open(struct part_cursor *c, struct part_reading *ret);
-/* The context for another call of part.h on the cursor's partition. */
+/* The context for another call of part.h on the partition of the last part_cursor_seek(). */
 struct read_ctx *part_cursor_ctx(struct part_cursor *c);
 /* Handles the error of such a call like that of a read. */
 enum part_result part_cursor_fail(struct part_cursor *c, int err, struct part_reading *ret);
