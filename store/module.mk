@@ -22,7 +22,7 @@ store/replica_SRC := copy.c dropped.c plog_copy.c plog_epoch.c plog_repair.c plo
 	sequences.c sequences_log.c tombstones.c
 store/replica_USES := lib/record store
 store/replica_CHECKS := cluster_relay cluster test_copy test_cut test_sequences* sweep_copy \
-	sweep_import repair_rules
+	sweep_import repair_rules test_unopened trim_rules test_scrub test_skips
 
 # One data directory: journal, checkpoint, recovery and background jobs.
 FOLDERS += store
