@@ -13,7 +13,8 @@ replication_SRC := part.c part_latency.c part_trim.c append/part_append.c \
 	append/part_claim.c append/part_dedup.c append/part_flush.c append/part_import.c \
 	append/part_payload.c append/part_receipts.c append/part_tie.c append/partition.c \
 	append/record_check.c keys/key_times.c keys/part_erase.c keys/part_expiry.c \
-	keys/part_key_log.c keys/part_key_pages.c keys/part_key_watch.c keys/part_keys.c \
+	keys/part_key_log.c keys/part_key_pages.c keys/part_key_watch.c keys/part_key_wire.c \
+	keys/part_keys.c \
 	read/part_cursor.c read/part_lease.c read/part_prefetch.c read/part_promise.c \
 	read/part_read.c read/part_read_barrier.c read/part_source.c remote/part_remote_batch.c \
 	remote/part_remote_read.c remote/part_remote_serve.c replica/part_changes.c \

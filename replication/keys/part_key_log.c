@@ -1,7 +1,4 @@
-/*
- * Lookups by key in the local log; see part_key_log.h. docs/internals/wire-format.md has the layout
- * of the responses.
- */
+/* Lookups by key in the local log; see part_key_log.h. */
 #include "replication/keys/part_key_log.h"
 
 #include "lib/base/log.h"
@@ -158,92 +155,6 @@ int key_log_scan(struct be_partition *p, const struct part_view *v, struct recor
 
 /* ---- Responses ---- */
 
-static void put_record(struct buf *out, const struct batch *b)
-{
-	buf_put_le64(out, (uint64_t)b->head.base_offset);
-	buf_put_le32(out, (uint32_t)b->head.leader_epoch);
-	buf_put_le32(out, (uint32_t)b->head.source_epoch);
-	buf_put_le16(out, b->head.attr);
-	part_put_records(out, b->recs, 1);
-}
-
-static bool has_valid_headers(const struct record *rec)
-{
-	const uint8_t *name, *value;
-	struct cursor c = cur_of(rec->headers, rec->headers_len);
-	uint32_t name_len, value_len;
-
-	while (cur_left(&c))
-		if (record_header_next(&c, &name, &name_len, &value, &value_len))
-			return false;
-	return true;
-}
-
-static bool get_record(struct cursor *c, struct key_record *ret)
-{
-	struct batch_head h = { .producer_id = -1, .base_sequence = -1, .producer_epoch = -1 };
-	const int64_t offset = (int64_t)cur_get_le64(c);
-
-	h.leader_epoch = (int32_t)cur_get_le32(c);
-	h.source_epoch = (int32_t)cur_get_le32(c);
-	h.attr = cur_get_le16(c) & (BATCH_LOG_APPEND_TIME | BATCH_MIRRORED);
-	if (!part_get_record(c, &ret->rec) || offset == INT64_MAX)
-		return false;
-	h.cnt = 1;
-	h.base_offset = ret->rec.offset = offset;
-	h.base_ts_ms = h.max_ts_ms = ret->rec.timestamp_ms;
-	h.plain_len = (ret->rec.value_len == RECORD_NULL ? 0 : ret->rec.value_len) + 1;
-	ret->value_pos[0] = 0;
-	ret->value_pos[1] = h.plain_len;
-	ret->batch = (struct batch){ .head = h, .recs = &ret->rec, .value_pos = ret->value_pos };
-	return true;
-}
-
-int key_record_find(const struct buf *response, int64_t offset, struct key_record *ret)
-{
-	struct cursor c = cur_of(response->data, response->len);
-
-	do {
-		if (!cur_left(&c))
-			return PART_AT_END;
-		if (!get_record(&c, ret))
-			return -EBADMSG;
-	} while (ret->rec.offset < offset);
-	return has_valid_headers(&ret->rec) ? 0 : -EBADMSG;
-}
-
-enum item_kind { ITEM_NO_VALUE, ITEM_OFFSET, ITEM_RECORD };
-
-static void put_item(struct buf *out, const struct key_item *item)
-{
-	buf_put_word16(out, (struct word){ item->name.data, item->name.len });
-	buf_put_u8(out, !item->has_value ? ITEM_NO_VALUE : item->batch ? ITEM_RECORD : ITEM_OFFSET);
-	if (item->has_value && item->batch)
-		put_record(out, item->batch);
-	else if (item->has_value)
-		buf_put_le64(out, (uint64_t)item->offset);
-}
-
-int key_item_decode(struct cursor *c, struct key_record *room, struct key_item *ret)
-{
-	uint8_t kind;
-
-	*ret = (struct key_item){ .name.len = cur_get_le16(c) };
-	ret->name.data = cur_get(c, ret->name.len);
-	kind = cur_get_u8(c);
-	ret->has_value = kind != ITEM_NO_VALUE;
-	if (kind == ITEM_OFFSET)
-		ret->offset = (int64_t)cur_get_le64(c);
-	if (kind == ITEM_RECORD) {
-		if (!get_record(c, room) || !has_valid_headers(&room->rec) ||
-		    room->rec.key_len == RECORD_NULL)
-			return -EBADMSG;
-		ret->offset = room->rec.offset;
-		ret->batch = &room->batch;
-	}
-	return c->err || kind > ITEM_RECORD || ret->name.len > KEY_NAME_MAX ? -EBADMSG : 0;
-}
-
 static int put_items(struct be_partition *p, const struct part_view *v, const struct query *l,
 		     struct buf *out, int64_t ret[3])
 {
@@ -267,7 +178,7 @@ static int put_items(struct be_partition *p, const struct part_view *v, const st
 		    out->len + record_stored_len(item.batch->recs) > QUERY_BYTES_MAX)
 			break;
 		ret[1] = (int64_t)out->len;
-		put_item(out, &item);
+		key_item_put(out, &item);
 		at.after = item.name;
 		at.has_after = true;
 	} while (++ret[2] < l->v[3] && out->len < PAGE_BYTES_MAX && plog_work(p->log) < work_max);
@@ -298,7 +209,7 @@ static int put_records(struct be_partition *p, const struct part_view *v, const 
 			return i ? 0 : r;
 		if (i && out->len + record_stored_len(b->recs) > QUERY_BYTES_MAX)
 			break;
-		put_record(out, b);
+		key_record_put(out, b);
 		*ret_next = b->head.base_offset + 1;
 	}
 	return 0;
@@ -372,7 +283,7 @@ int key_log_query(struct be_partition *p, const struct part_view *v, const struc
 		return put_hashes(p, v, l, out, &ret[0]) ?: buf_err(out);
 	r = key_log_last(p, v, l->key, INT64_MAX, &b);
 	if (!r)
-		put_record(out, b);
+		key_record_put(out, b);
 	return r ?: buf_err(out);
 }
 

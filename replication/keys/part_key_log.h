@@ -42,6 +42,9 @@ MUST_CHECK int key_log_query(struct be_partition *p, const struct part_view *v,
 /* Decodes the first record at or after `offset` in a response, and borrows its bytes. Fails with
  * PART_AT_END or -EBADMSG. */
 MUST_CHECK int key_record_find(const struct buf *response, int64_t offset, struct key_record *ret);
+/* Append a batch of one record, and an item, to a response. */
+void key_record_put(struct buf *out, const struct batch *b);
+void key_item_put(struct buf *out, const struct key_item *item);
 /* Decodes an item of a response to QUERY_KEY_LIST, and borrows its bytes. Fails with -EBADMSG. */
 MUST_CHECK int key_item_decode(struct cursor *c, struct key_record *room, struct key_item *ret);
 

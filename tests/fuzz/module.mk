@@ -14,7 +14,7 @@ fuzz_SRC := daemon/config/config.c daemon/cluster/wire.c shared/backend/view.c \
 	programs/http/consume/offsets.c fusefs/write/schema_text.c lib/net/frame.c \
 	daemon/coordinators/producers/producer.c daemon/coordinators/producers/producer_start.c \
 	fusefs/groups/stream_name.c daemon/coordinators/groups/offsets/hold_message.c \
-	daemon/access/user_text.c replication/keys/part_key_log.c \
+	daemon/access/user_text.c replication/keys/part_key_wire.c \
 	replication/append/part_payload.c daemon/cluster/wire_compressed.c fusefs/fs_wire.c \
 	fusefs/forward/guest_scope.c daemon/core/health_list.c \
 	daemon/coordinators/transactions/transactions_sequence.c \
