@@ -375,6 +375,17 @@ static int import(struct part_replica *pr, const void *data, size_t senders_len,
 					    batches, len - senders_len, pr->part->topic->internal);
 }
 
+/* A start in a compaction gap has the position of the next record, but a later leader may still
+ * have the record at that start. An empty log then begins again with that leader's next response.
+ */
+static bool has_misplaced_start(struct part_replica *pr, const struct replica_answer *a)
+{
+	const struct plog *log = pr->part->log;
+
+	return log->next_offset == log->start_offset && log->start_pos > a->start_pos &&
+	       part_may_drop_records(pr);
+}
+
 /* Returns -EALREADY for a response to an outdated fetch. */
 static int apply_response(struct part_replica *pr, const struct replica_answer *a, const void *data,
 			  size_t len)
@@ -423,10 +434,7 @@ static int apply_response(struct part_replica *pr, const struct replica_answer *
 		/* The leader that moved the start of this empty mirror has been replaced since. */
 		if (r == -ERANGE && !log->end_pos && log->start_offset > a->start)
 			return restart_log(pr, a, NULL, 0);
-		/* A start in a compaction gap has the position of the next record. This leader may
-		 * still have the record there. Its next response restarts the log at its start. */
-		if (r == -ERANGE && log->next_offset == log->start_offset &&
-		    log->start_pos > a->start_pos && part_may_drop_records(pr))
+		if (r == -ERANGE && has_misplaced_start(pr, a))
 			return restart_log(pr, &(struct replica_answer){ 0 }, NULL, 0);
 		all->copies.in_bytes += r ? 0 : len;
 		remember_end(pr);
