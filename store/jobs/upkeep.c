@@ -214,7 +214,6 @@ void raise_step(struct store *s, struct part *part)
 	part->e.start_pos = part->raise_pos;
 	err = plog_raise_start(p, part->raise_offset, part->raise_pos);
 	if (err)
-		/* What could not be deleted is found by the next check or the next start. */
 		LOG_AT(LOG_ERROR, p->dir, err, "segments below the log start cannot be deleted");
 	bytes -= MIN(bytes, plog_bytes(p));
 	s->stats.segments_deleted += cnt - MIN(cnt, p->seg_cnt);

@@ -180,6 +180,8 @@ void plog_replace_segment(struct plog *p, struct segment *old, struct segment *s
 			  bool only_removes);
 /* Removes a cleaned segment in which nothing stayed, behind another cleaned one. */
 void plog_remove_empty(struct plog *p, struct segment *seg);
+/* Deletes the files of all segments before the first one. */
+MUST_CHECK int plog_remove_strays(struct plog *p);
 /* Finishes or forgets what a stop left of cleaning. */
 MUST_CHECK int plog_finish_cleaning(struct plog *p);
 /* Of a segment in which cleaning left nothing one file may be gone and the other not: then the

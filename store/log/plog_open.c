@@ -157,7 +157,20 @@ static int unlink_base(struct plog *p, int64_t base)
 	return r;
 }
 
-/* Removes what lies wholly below the start; what cannot be removed now is tried at the next one. */
+int plog_remove_strays(struct plog *p)
+{
+	struct names n = { .copy_mark = &(struct copy_mark){ 0 },
+			   .start_mark = &(struct start_mark){ 0 } };
+	int r = p->seg_cnt ? disk_list(p->disk, p->dir, on_name, &n) : 0;
+
+	names_merge(&n);
+	for (uint32_t i = 0; !r && i < n.cnt && n.v[i].base < p->segs[0]->base_offset; i++)
+		r = unlink_base(p, n.v[i].base);
+	free(n.v);
+	return r;
+}
+
+/* Removes the segments that lie wholly below the start. */
 static int remove_below(struct plog *p, struct names *n, int64_t start_offset)
 {
 	uint32_t keep = 0;
@@ -168,6 +181,7 @@ static int remove_below(struct plog *p, struct names *n, int64_t start_offset)
 			keep = i;
 	for (uint32_t i = 0; !r && i < keep; i++)
 		r = unlink_base(p, n->v[i].base);
+	p->has_strays = r;
 	if (r && r != -ENOMEM)
 		r = 0;
 	memmove(n->v, n->v + keep, (n->cnt - keep) * sizeof(*n->v));

@@ -326,10 +326,10 @@ int plog_raise_start(struct plog *p, int64_t offset, uint64_t pos)
 		/* Only a reader that holds the segment needs its end. */
 		if (p->segs[0]->refs > 1 && !segment_load(p->segs[1]))
 			end_pos = p->segs[1]->base_pos;
-		/* One that stays behind in the directory is removed at the next start. */
 		r2 = drop_first(p, end_pos);
 		r = r ? r : r2;
 	}
+	p->has_strays |= r != 0;
 	start_mark_update(p);
 	return r;
 }
@@ -371,6 +371,8 @@ unsigned plog_close_idle(struct plog *p)
 		cnt += (unsigned)(open - (seg->meta_fd >= 0) - (seg->data_fd >= 0));
 	}
 	plog_keys_close(p);
+	if (p->has_strays)
+		p->has_strays = plog_remove_strays(p) != 0;
 	if (!plog_owes(p)) {
 		hash_run_free(p->debt_hash);
 		p->debt_hash = NULL;

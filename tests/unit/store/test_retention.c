@@ -1,4 +1,5 @@
 /* Tests retention by time with an unreliable wall clock, and advancing the log start offset. */
+#include "store/log/segment.h"
 #include "tests/lib/fixtures/store_fixture.h"
 
 #define MINUTE 60000LL
@@ -52,6 +53,26 @@ static void test_what_is_old_goes(void **state)
 	pass(f, DAY, 0);
 	pass(f, DAY, 0);
 	assert_int_equal(p->start_offset, 100);
+	close_ok(f);
+}
+
+static void test_a_failed_deletion_is_repeated(void **state)
+{
+	struct fixture *f = *state;
+	char path[SEGMENT_PATH_MAX];
+	struct disk_stat st;
+	struct plog *p;
+
+	start(f, 0);
+	p = fill(f);
+	assert_int_equal(plog_roll(p, NOW), 0);
+	segment_path(p->segs[0], SEGMENT_DATA, path);
+	simdisk_fail(f->sim, 1, UINT32_MAX, -EIO);
+	assert_int_equal(plog_raise_start(p, p->next_offset, p->end_pos), -EIO);
+	simdisk_fail(f->sim, 0, 0, 0);
+	assert_int_equal(disk_stat(f->d, path, &st), 0);
+	pass(f, MINUTE, 0);
+	assert_int_equal(disk_stat(f->d, path, &st), -ENOENT);
 	close_ok(f);
 }
 
@@ -265,6 +286,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_what_is_old_goes),
+		CASE(test_a_failed_deletion_is_repeated),
 		CASE(test_a_clock_that_is_ahead_for_a_moment_deletes_nothing),
 		CASE(test_a_clock_that_jumped_counts_after_an_hour),
 		CASE(test_size_counts_whatever_the_clock_says),
