@@ -641,7 +641,7 @@ static int load_bytes(struct parts *all, struct completion *token)
 	return 0;
 }
 
-/* What was missing may have arrived since, and then the next round is soon enough. */
+/* If the missing data has arrived in the meantime, the token completes in the next round. */
 int part_fetch(struct read_ctx *rc, struct parts *all, struct completion *token)
 {
 	struct list *waiters = NULL;

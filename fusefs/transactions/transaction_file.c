@@ -386,6 +386,12 @@ static int open_text(struct read_ctx *rc, struct fs *fs, struct handle *h, const
 	return r ? r : text_open(rc, fs, h, w, c, why);
 }
 
+static int open_state(struct read_ctx *rc, struct fs *fs, struct handle *h, const struct where *w,
+		      struct be_caller *c, struct be_why *why)
+{
+	return be_txn_settle(w->transaction) ?: open_text(rc, fs, h, w, c, why);
+}
+
 static void close_text(struct fs *fs, struct handle *h)
 {
 	text_close(fs, h);
@@ -468,7 +474,8 @@ const struct file_ops transaction_control_ops = {
 };
 
 const struct file_ops transaction_state_ops = {
-	.open = open_text,
+	.open = open_state,
+	.retry_open = transaction_file_redo,
 	.release = close_text,
 	.bytes = text_bytes,
 	.read = text_read,

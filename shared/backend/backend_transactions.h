@@ -92,6 +92,9 @@ int be_txn_commit(struct be_transaction *s, const struct be_commit *c, struct co
 		  struct be_why *why);
 /* Whether a commit that the previous process started has taken effect. */
 bool be_txn_was_committed(struct host *host, struct be_transaction *s, const struct be_commit *c);
+/* Returns 0 once no later coordinator can commit a transaction that this one does not know. Call it
+ * before reporting one as not committed. Returns -EINPROGRESS like be_txn_open(). */
+int be_txn_settle(struct be_transaction *t);
 /* The text of `state`. */
 int be_txn_text(struct be_transaction *t, struct buf *out);
 

@@ -400,6 +400,8 @@ int be_txn_resume(struct host *host, const char *name, uint64_t number, uint64_t
 	struct transactions *all = transactions_for(host, name);
 	struct txn_id *id = txn_find(all, name);
 	struct txn_session *s;
+	bool is_lost;
+	int r;
 
 	/* If several open files try to resume, only the newest session continues. */
 	if (!id || number < id->session_cnt || number == id->sequenced_session || id->producer ||
@@ -407,13 +409,17 @@ int be_txn_resume(struct host *host, const char *name, uint64_t number, uint64_t
 		return -ESTALE;
 	if (id->commit_cnt)
 		return -EINPROGRESS;
+	is_lost = turn && (id->done_session != number || id->done_turn != turn);
+	r = is_lost ? txn_settle(all) : 0;
+	if (r)
+		return r;
 	s = begin_session(all, id, number, tgid);
 	if (!s)
 		return -ENOMEM;
 	s->be.refs++;
 	s->be.turn = turn;
 	s->has_lost_sequences = turn;
-	if (turn && (id->done_session != number || id->done_turn != turn))
+	if (is_lost)
 		s->err = -ECONNABORTED;
 	snprintf(s->why, sizeof(s->why), "the transaction was aborted because %s: begin again",
 		 all->shards->mode->restart_text);

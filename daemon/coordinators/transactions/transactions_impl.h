@@ -228,8 +228,9 @@ struct transactions {
 	struct txn_stages stages;
 	struct txn_drain drain;
 	/* In a cluster: */
-	bool is_away;	 /* this broker is not the coordinator */
-	int64_t wake_ms; /* monotonic; when the requests in `waiting` are retried */
+	bool is_away;			 /* this broker is not the coordinator */
+	int64_t wake_ms;		 /* monotonic; when the requests in `waiting` are retried */
+	int64_t inherited_end, since_ms; /* the log's end and the monotonic time at the takeover */
 	/* transactions_holds.c */
 	struct list holds, aborts;
 	/* u32: the blocks of this shard's range that ids of any shard took before the spread. */
@@ -375,6 +376,8 @@ MUST_CHECK int txn_await_records(const struct transactions *all, struct txn_sess
 /* Waits until all records written so far are synced on all in-sync replicas. Returns 0,
  * -EINPROGRESS or an errno. */
 MUST_CHECK int txn_wait_durable(struct transactions *all, struct completion *token);
+/* See be_txn_settle(). */
+MUST_CHECK int txn_settle(struct transactions *all);
 /* Retries the waiting requests if that is due, and requests a round for the next time. */
 void txn_poll_waiting(struct transactions *all, int64_t mono_ms);
 /* Clears the id's last outcome, so that no coordinator mistakes the new transaction for the one

@@ -30,6 +30,43 @@ int txn_wait_durable(struct transactions *all, struct completion *token)
 	return r ? r : tenure_await(home, PART_STABLE, token);
 }
 
+/* Returns -EINPROGRESS until the log is durable up to `end`, or -EHOSTUNREACH if that takes long.
+ */
+static int poll_durable(const struct transactions *all, struct be_partition *home, int64_t end,
+			int64_t since_ms)
+{
+	int64_t waited_ms = all->host->mono_us / 1000 - since_ms;
+
+	if (part_sync_copies(home, end))
+		return 0;
+	return waited_ms < all->host->options->config.request_timeout_ms ? -EINPROGRESS
+									 : -EHOSTUNREACH;
+}
+
+/* A replica may have a decision that this log lacks. That replica can still be elected until a
+ * record of this coordinator is durable. */
+int txn_settle(struct transactions *all)
+{
+	struct be_partition *home;
+	int r;
+
+	if (!all->shards->mode->has_successors)
+		return 0;
+	r = txn_home(all, &home);
+	if (r || !tenure_needs_proof(home))
+		return r;
+	if (part_written(home) == all->inherited_end) {
+		all->since_ms = all->host->mono_us / 1000;
+		r = txn_write_marker(all) ? -EHOSTUNREACH : 0;
+	}
+	return r ?: poll_durable(all, home, all->inherited_end + 1, all->since_ms);
+}
+
+int be_txn_settle(struct be_transaction *t)
+{
+	return txn_settle(txn_shard_of(t));
+}
+
 int txn_new_session(struct transactions *all, struct txn_id *id)
 {
 	struct be_partition *home;
@@ -53,10 +90,7 @@ int txn_new_session(struct transactions *all, struct txn_id *id)
 	if (r || !id->new_end)
 		return r;
 	/* The next coordinator must know the newest session, whichever client reaches it first. */
-	r = part_sync_copies(home, id->new_end) ? 0
-	    : all->host->mono_us / 1000 - id->new_ms < all->host->options->config.request_timeout_ms
-		    ? -EINPROGRESS
-		    : -EHOSTUNREACH;
+	r = poll_durable(all, home, id->new_end, id->new_ms);
 	if (r != -EINPROGRESS)
 		id->new_end = 0;
 	return r;
@@ -152,8 +186,11 @@ int txn_take_over(struct transactions *all)
 
 	all->is_away = false;
 	r = txn_home(all, &home);
-	if (!r)
+	if (!r) {
+		all->inherited_end = part_written(home);
+		all->since_ms = all->host->mono_us / 1000;
 		r = txn_read(all, home);
+	}
 	if (!r)
 		r = txn_drop_moved(all);
 	if (!r)

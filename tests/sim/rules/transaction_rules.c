@@ -730,6 +730,53 @@ static void a_deposed_coordinator_confirms_no_abort(struct program *p)
 	script_isolate(p->c, client.broker->idx, false);
 }
 
+/* ---- A new coordinator ---- */
+
+/* Kills the coordinator while another mount has a transaction open. Returns the end of its log. */
+static int64_t fail_over(struct program *p)
+{
+	const unsigned old = client.broker->idx;
+	int64_t end;
+
+	MUST(p, !transact_finish(&client, false) && !change_id(p, false));
+	transact_disconnect(&client);
+	MUST(p, !program_open_at(p, &p->c->fleet.v[script_another(p->c, old, old)],
+				 NODE_TRANSACTIONS, "x/control", O_RDWR));
+	MUST(p, !program_write(p, "begin", 5));
+	program_sleep(p, SETTLE_US);
+	end = leader_end(p, HOME_LOG);
+	simcluster_kill(p->c, old, false);
+	UNTIL(p, script_coordinator(p->c) != old && script_coordinator(p->c) < p->c->cnt);
+	return end;
+}
+
+/* Until a record of the new epoch is durable, a replica with the decision can still be elected. */
+static void expect_settled(struct program *p, int64_t inherited_end)
+{
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		MUST(p, i == client.broker->idx ||
+				rules_log(p, HOME_LOG, i)->synced.next_offset > inherited_end);
+	script_start(p, client.broker->idx);
+}
+
+static void an_abort_by_a_failover_is_final(struct program *p)
+{
+	int64_t end = fail_over(p);
+
+	MUST(p, program_write(p, "commit", 6) == -ECONNABORTED);
+	expect_settled(p, end);
+}
+
+static void the_state_after_a_failover_is_final(struct program *p)
+{
+	int64_t end = fail_over(p);
+	char text[200];
+
+	UNTIL(p, !program_look(p, NODE_TRANSACTIONS, "x/state", 0, text, sizeof(text)));
+	MUST(p, strstr(text, "\"none\""));
+	expect_settled(p, end);
+}
+
 /* ---- transaction.version 2 ---- */
 
 /* Leaves no transaction open. */
@@ -789,6 +836,8 @@ static const struct script all[] = {
 	RULE(a_deleted_redriven_record_is_not_appended_again, 3),
 	RULE(a_deleted_share_is_not_appended_again, 3),
 	RULE(a_deposed_coordinator_confirms_no_abort, 3),
+	RULE(an_abort_by_a_failover_is_final, 3),
+	RULE(the_state_after_a_failover_is_final, 3),
 	RULE(an_implicit_begin_survives_a_power_loss, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 1),
 	RULE(the_last_epoch_is_followed_by_a_new_producer_id, 3),
