@@ -531,6 +531,7 @@ void simcluster_kill(struct simcluster *c, unsigned i, bool power)
 {
 	simcluster_note(c, "fault", "broker %u %s", i + 1, power ? "loses power" : "is killed");
 	c->is_wanted[i] = false;
+	c->power_cut_cnt += power;
 	fleet_kill(&c->fleet.v[i], power);
 }
 

@@ -103,7 +103,8 @@ struct simcluster {
 	unsigned cnt;
 	char list[400];		   /* the value of --cluster */
 	bool is_wanted[FLEET_MAX]; /* the broker should be running */
-	bool has_lost[FLEET_MAX];  /* it may have lost data and has not recovered yet */
+	unsigned power_cut_cnt;
+	bool has_lost[FLEET_MAX]; /* it may have lost data and has not recovered yet */
 	/*
 	 * Until this time the broker's disk is full, or has just been full, so errors in its log
 	 * and an exit are expected. 0 if the disk is not full.

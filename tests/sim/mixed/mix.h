@@ -53,6 +53,8 @@ struct ledger_record {
 struct ledger_batch {
 	enum fate *unit;
 	unsigned number, partition, cnt;
+	const struct program *writer; /* of a plain write, until it closes the file */
+	unsigned power_cut_cnt;	      /* the cluster's, before that write */
 	int min_off; /* the highest end offset that was seen before the batch was sent */
 	struct ledger_record records[LEDGER_BATCH_MAX];
 };
@@ -126,6 +128,7 @@ void ledger_check(void);
 
 /* Writes a batch to the open JSON file of the partition. Returns its length, or an error. */
 int mix_append(struct program *p, unsigned partition);
+void mix_close(struct program *p);
 int mix_open_partition(struct program *p, struct fleet_broker *b, unsigned partition, int flags);
 void mix_start_writers(struct simcluster *c);
 

@@ -137,7 +137,7 @@ void mix_tenants(struct program *p)
 			is_measured &= check_quota(&t, is_measured);
 		if (mix_has(MIX_ACLS))
 			check_revocation(&t);
-		program_close(p);
+		mix_close(p);
 	}
 	mix_now()->writer_cnt--;
 }

@@ -32,14 +32,34 @@ int mix_open_partition(struct program *p, struct fleet_broker *b, unsigned parti
 int mix_append(struct program *p, unsigned partition)
 {
 	enum fate *unit = ledger_new_unit();
+	struct ledger_batch *b = ledger_new_batch(unit, partition);
 	char text[TEXT_MAX];
-	int r, len = format_batch(ledger_new_batch(unit, partition), text);
+	int r, len = format_batch(b, text);
 
+	b->writer = p;
+	b->power_cut_cnt = p->c->power_cut_cnt;
 	ledger_settle(unit, FATE_UNKNOWN);
 	r = program_write(p, text, (size_t)len);
 	if (!r || r == -EROFS || r == -ENOSPC || r == -EACCES)
 		ledger_settle(unit, r ? FATE_DROPPED : FATE_COMMITTED);
 	return r ? r : len;
+}
+
+/* A plain write is only in memory until close() succeeds or a reader sees it. It is lost if one
+ * replica loses power and the others are missing at the next election. */
+void mix_close(struct program *p)
+{
+	const bool is_synced = !program_close(p);
+	struct mix *m = mix_now();
+
+	for (struct ledger_batch *b = m->batches; b < m->batches + m->batch_cnt; b++) {
+		if (b->writer != p)
+			continue;
+		b->writer = NULL;
+		if (!is_synced && b->power_cut_cnt != p->c->power_cut_cnt &&
+		    *b->unit == FATE_COMMITTED && b->records->off < 0)
+			*b->unit = FATE_UNKNOWN;
+	}
 }
 
 static void plain_writer(struct program *p)
@@ -49,7 +69,7 @@ static void plain_writer(struct program *p)
 
 		if (!mix_open_partition(p, program_mount(p), partition, O_WRONLY)) {
 			mix_append(p, partition);
-			program_close(p);
+			mix_close(p);
 		}
 		program_sleep(p, (int64_t)program_rnd(p, 150000));
 	}
