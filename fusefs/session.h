@@ -26,7 +26,7 @@ struct session_why {
  * readers (-EOPNOTSUPP). dir must be absolute.
  */
 MUST_CHECK int session_prepare(const char *dir, struct session_why *why);
-/* Mounts and unmounts at once, to find out whether session_mount() would be permitted. */
+/* Finds out whether session_mount() would be permitted. Nothing is mounted on `dir` itself. */
 MUST_CHECK int session_try(const char *dir, struct session_why *why);
 /* Mounts. -EPERM with a sentence; -ENOMEM. The session is the caller's; fs outlives it. */
 MUST_CHECK int session_mount(struct fs *fs, const char *dir, bool no_splice, struct session **ret,

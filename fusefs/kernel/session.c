@@ -54,7 +54,7 @@ struct session {
 	void *room; /* owned: where requests are read to; NULL: the relay has the room */
 	struct fuse_buf buf;
 	char *dir;
-	bool detached, ended;
+	bool detached, ended, is_trial;
 };
 
 static void on_init(void *userdata, struct fuse_conn_info *conn)
@@ -517,8 +517,9 @@ static int open_session(struct session *s, char *opts, struct fuse_lowlevel_ops 
 	fuse_opt_free_args(&args);
 	snprintf(path, sizeof(path), "/dev/fd/%d", device);
 	if (s->se) {
-		if (!(device >= 0 ? fuse_session_mount(s->se, path)
-				  : mount_point_mount(s->se, s->dir)))
+		if (!(device >= 0 || s->is_trial
+			      ? fuse_session_mount(s->se, s->is_trial ? s->dir : path)
+			      : mount_point_mount(s->se, s->dir)))
 			return 0;
 		fuse_session_destroy(s->se);
 		why_not_mounted(s->dir, why);
@@ -720,7 +721,7 @@ static void close_device(struct fuse_session *se)
 	close(fds[1]);
 }
 
-int session_try(const char *dir, struct session_why *why)
+static int try_mount(const char *dir, struct session_why *why)
 {
 	struct session *s = calloc(1, sizeof(*s));
 	char opts[] = "fsname=topicfs,subtype=topicfs";
@@ -729,6 +730,7 @@ int session_try(const char *dir, struct session_why *why)
 	if (!s)
 		return -ENOMEM;
 	s->dir = strdup(dir);
+	s->is_trial = true;
 	r = open_session(s, opts, (struct fuse_lowlevel_ops){ 0 }, -1, why);
 	if (r)
 		return r;
@@ -738,6 +740,24 @@ int session_try(const char *dir, struct session_why *why)
 	free(s->dir);
 	free(s);
 	return 0;
+}
+
+/* A script may wait for a mount on `dir`, so the trial uses a subdirectory. */
+int session_try(const char *dir, struct session_why *why)
+{
+	char path[PATH_MAX];
+	struct stat st;
+	int r;
+
+	snprintf(path, sizeof(path), "%s/.topicfs-trial", dir);
+	if (!mkdir(path, 0700) || errno == EEXIST)
+		r = try_mount(path, why);
+	else
+		r = errno == EACCES && !stat(dir, &st) && st.st_uid != geteuid() ? -EPERM : 0;
+	rmdir(path);
+	if (r == -EPERM)
+		why_not_mounted(dir, why);
+	return r;
 }
 
 void session_free(struct session *s)
