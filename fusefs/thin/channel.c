@@ -10,6 +10,7 @@
  */
 #include "fusefs/thin/thin_impl.h"
 
+#include "fusefs/session.h"
 #include "fusefs/session_describe.h"
 #include "lib/base/log.h"
 
@@ -588,12 +589,35 @@ static void check_sent(struct tm_channel *ch)
 	}
 }
 
+/* A broker examines a reader once for each process and size (fusefs/read/reader.c), so a repeated
+ * read needs no lookup in /proc. Fails like session_describe(). */
+static int describe(struct tm_file *f, struct tm_call *c)
+{
+	const int32_t tid = fuse_req_ctx(c->req)->pid;
+	struct thin_request *q = &c->q;
+	struct thin_request *last = f && q->base.op == FILES_READ ? &f->last_read : NULL;
+	int r;
+
+	if (last && last->caller.call == SESSION_CALL_OTHER && last->base.size == q->base.size &&
+	    last->caller.lock_owner == q->caller.lock_owner &&
+	    session_is_thread_of(tid, (int32_t)last->base.process)) {
+		q->caller = last->caller;
+		q->caller.thread = (uint32_t)tid;
+		q->base.process = last->base.process;
+		memcpy(q->base.name, last->base.name, sizeof(q->base.name));
+		return 0;
+	}
+	r = session_describe(tid, c->path, tm_file_ino(f), c->try_cnt++, q);
+	if (!r && last)
+		*last = *q;
+	return r;
+}
+
 static void send_call(struct tm_channel *ch, struct tm_call *c)
 {
 	int r;
 
-	if (!c->is_described && session_describe(fuse_req_ctx(c->req)->pid, c->path,
-						 tm_file_ino(ch->file), c->try_cnt++, &c->q)) {
+	if (!c->is_described && describe(ch->file, c)) {
 		set_due(ch);
 		return;
 	}

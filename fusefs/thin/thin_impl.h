@@ -122,6 +122,7 @@ struct tm_file {
 	uint64_t fh, ino;
 	bool can_write, needs_size;
 	struct thin_request opener, writer; /* their callers and flags, without borrowed bytes */
+	struct thin_request last_read;	    /* the last plain read() that /proc has described */
 	struct buf lock_owners;		    /* u64 each */
 	struct buf unsynced;		    /* see unsynced.c */
 	struct tm_ahead ahead;
