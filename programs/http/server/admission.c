@@ -151,8 +151,10 @@ bool admission_check(struct admission *a, struct request *q, const struct route 
 		     bool *ret_closes)
 {
 	uint32_t uid = q->user ? q->user->uid : a->own_uid;
-	/* That lookup would double the time of a value, which overdraws by at most one record. */
-	const bool reads = rate_of(route) == QUOTA_CONSUME && route->call != call_key_value;
+	/* That lookup would be a large part of the time of a value or a job, which overdraw little.
+	 */
+	const bool reads = rate_of(route) == QUOTA_CONSUME && route->call != call_key_value &&
+			   route->call != call_queue_receive;
 	unsigned keys = keys_of(a, &q->http->mount, uid, reads);
 	struct seat *s = keys ? get_seat(a) : pthread_getspecific(a->seat);
 	struct refusal r;
