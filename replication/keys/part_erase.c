@@ -106,16 +106,24 @@ int part_visible_bytes(struct read_ctx *rc, struct be_partition *p, uint64_t pos
 		       uint64_t *ret_next)
 {
 	uint64_t end = pos, next = part_view(p)->end_pos;
+	struct part_erasures *e = p->erasures;
+	/* A sequential reader comes back for the hole, and then for the bytes after it. */
+	const bool continues = pos >= e->hole_start && pos <= e->hole_end && e->hole_end &&
+			       e->hole_epoch == part_leader_epoch(p) &&
+			       e->hole_next < part_hidden_end(p);
+	int64_t offset = e->hole_next;
 	const struct batch *b;
-	int64_t offset;
-	int r = part_offset_at(rc, p, pos, &offset);
+	int r = continues ? 0 : part_offset_at(rc, p, pos, &offset);
 
 	while (!r && end - pos < *len) {
 		if (offset >= part_hidden_end(p))
 			return 0;
 		r = part_visible_batch(rc, p, offset, &b);
 		if (!r && b->head.plain_pos > end) {
-			next = b->head.plain_pos;
+			e->hole_start = end;
+			e->hole_end = next = b->head.plain_pos;
+			e->hole_next = b->head.base_offset;
+			e->hole_epoch = part_leader_epoch(p);
 			break;
 		}
 		if (!r) {

@@ -18,6 +18,11 @@ struct part_erasures {
 	/* Private. */
 	int64_t gap_start, gap_end; /* all records in between are hidden, in this leader epoch */
 	int32_t gap_epoch;
+	/* The last hole that a read has met, in that epoch, and the offset of the record after it.
+	 */
+	uint64_t hole_start, hole_end;
+	int64_t hole_next;
+	int32_t hole_epoch;
 	struct batch run; /* the visible part of the last batch that had hidden records */
 	struct buf value_pos;
 };

@@ -7,8 +7,10 @@
 #include <malloc.h>
 #include <stdlib.h>
 
-/* A sequential reader of small compressed batches reads .data in pieces of this size. */
+/* A sequential reader of small batches reads .data in pieces of this size. */
 #define STORED_AHEAD_LEN ((uint64_t)64 * KIB)
+/* For a larger plain batch, the copy from that piece costs more than a system call. */
+#define WINDOWED_LEN_MAX 1024U
 #define AGE_PERIOD_MS 1000
 /* After freeing this much, the cache returns the heap's free memory to the kernel. */
 #define TRIM_BYTES ((size_t)8 * MIB)
@@ -111,7 +113,8 @@ static int window_load(struct stored_window *w, struct segment *seg, const struc
 
 	if (fd < 0)
 		return fd;
-	if (w->seed == seg->seed && len < STORED_AHEAD_LEN / 4)
+	if (w->seed == seg->seed && len < STORED_AHEAD_LEN / 4 &&
+	    (h->attr & BATCH_COMPRESSED || h->data_pos - w->pos <= w->bytes.len))
 		len = MAX(len, MIN(STORED_AHEAD_LEN, left));
 	buf_reset(&w->bytes);
 	if (buf_reserve(&w->bytes, len))
@@ -164,16 +167,33 @@ static int fill_compressed(struct cached_batch *b, struct segment *seg, const st
 			     : r;
 }
 
+/* Reads and verifies a plain batch's values. */
+static int read_values(struct segment *seg, const struct batch_head *h, uint8_t *ret)
+{
+	struct stored_window *w = &seg->plog->cache->stored;
+	int r;
+
+	if (h->data_len && h->data_len <= WINDOWED_LEN_MAX) {
+		r = window_has(w, seg, h) ? 0 : window_load(w, seg, h);
+		if (!r)
+			memcpy(ret, w->bytes.data + (h->data_pos - w->pos), h->data_len);
+		return r;
+	}
+	r = segment_read_full(seg, ret, h->data_len, h->data_pos);
+	if (r == -EBADMSG || r == -EIO || (!r && hash_xxh3(ret, h->data_len) != h->values_hash))
+		return bad_values(seg, h);
+	return r;
+}
+
 static int fill_plain(struct cached_batch *b, const struct meta_scan *s, const struct batch_head *h)
 {
-	int r = segment_read_full(s->seg, b->values.data, h->data_len, h->data_pos);
+	int r = read_values(s->seg, h, b->values.data);
 
 	if (r)
-		return r == -EBADMSG || r == -EIO ? bad_values(s->seg, h) : r;
+		return r;
 	buf_put(&b->desc, s->desc, h->total_len);
 	b->values.len = h->data_len;
-	if (hash_xxh3(b->values.data, h->data_len) != h->values_hash ||
-	    format_get_records(b->desc.data, b->values.data, h, b->recs))
+	if (format_get_records(b->desc.data, b->values.data, h, b->recs))
 		return bad_values(s->seg, h);
 	return 0;
 }

@@ -90,6 +90,8 @@ void meta_scan_init(struct meta_scan *s, struct segment *seg, struct buf *buf, u
  * there on. Who finds a batch says so. */
 void meta_scan_go_on(struct meta_scan *s, struct segment *seg, int64_t offset, uint64_t pos);
 void meta_scan_found(const struct meta_scan *s, const struct batch_head *h);
+/* The same after a hole, so the next search starts at h itself. */
+void meta_scan_found_next(struct meta_scan *s, const struct batch_head *h);
 /* 1 and the next batch; 0 at the end; -EBADMSG where strict; -EAGAIN (nothing has changed), -EIO,
  * -ENOMEM. */
 MUST_CHECK int meta_scan_next(struct meta_scan *s, struct batch_head *ret);

@@ -253,6 +253,8 @@ static int extent_by_batch(struct segment *seg, struct batch_cache *c, uint32_t 
 					      s.bad_pos ? s.bad_pos : x->entries[idx].meta_pos,
 					      "no valid batch metadata after this position");
 		*ret_next = r ? h.plain_pos : end_pos;
+		if (r)
+			meta_scan_found_next(&s, &h);
 		return -ENXIO;
 	}
 	meta_scan_found(&s, &h);

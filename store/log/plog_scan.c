@@ -17,12 +17,14 @@ void meta_scan_init(struct meta_scan *s, struct segment *seg, struct buf *buf, u
 void meta_scan_go_on(struct meta_scan *s, struct segment *seg, int64_t offset, uint64_t pos)
 {
 	struct last_found *last = &seg->plog->cache->last;
+	const bool continues = last->next_offset == offset && last->meta_pos >= pos;
 
-	if (last->seed == seg->seed && last->next_offset == offset && last->meta_pos >= pos)
+	/* A rewritten segment has many small batches, so a step back reuses the buffer too. */
+	if (last->seed == seg->seed && (continues || seg->generation))
 		*s = (struct meta_scan){ .seg = seg,
 					 .buf = &last->meta,
 					 .buf_pos = last->buf_pos,
-					 .pos = last->meta_pos,
+					 .pos = continues ? last->meta_pos : pos,
 					 .end = seg->meta_len };
 	else
 		meta_scan_init(s, seg, &last->meta, pos, seg->meta_len);
@@ -38,6 +40,13 @@ void meta_scan_found(const struct meta_scan *s, const struct batch_head *h)
 	last->next_pos = h->plain_pos + h->plain_len;
 	last->meta_pos = s->pos;
 	last->buf_pos = s->buf_pos;
+}
+
+void meta_scan_found_next(struct meta_scan *s, const struct batch_head *h)
+{
+	s->pos = h->meta_pos;
+	meta_scan_found(s, &(struct batch_head){ .base_offset = h->base_offset,
+						 .plain_pos = h->plain_pos });
 }
 
 /* Has [pos, pos + len) in the buffer. -EBADMSG where the file ends before. */
