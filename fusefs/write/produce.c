@@ -28,6 +28,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* One round may open this many logs for a write. */
+#define WIDE_CNT 256U
+
 static int producer_new(struct handle *h)
 {
 	h->priv = calloc(1, sizeof(struct producer));
@@ -501,6 +504,19 @@ bool produce_at_once(struct fs *fs, struct handle *h, const char *data, size_t l
 	return true;
 }
 
+/* A write of many lines may need thousands of logs, so they are opened over several rounds. A retry
+ * would forget what the previous process has already done for this write. */
+static bool awaits_logs(struct fs_req *req, struct handle *h, const struct file_write *wr)
+{
+	struct fs *fs = req->fs;
+	int answer;
+
+	return !h->part && view_is_json(h->view.format) && !shares(h) &&
+	       h->topic->part_cnt > WIDE_CNT && hash_newline_cnt(wr->data, wr->len) > WIDE_CNT &&
+	       !(fs->relay && fs->relay->again_cnt) && !relay_has_written(fs, h, &answer) &&
+	       part_open_logs(fs_reading(req, false), h->topic);
+}
+
 void produce_write(struct fs *fs, struct fs_req *req, struct handle *h, const struct file_write *wr)
 {
 	enum part_until until = until_of(h);
@@ -519,7 +535,8 @@ void produce_write(struct fs *fs, struct fs_req *req, struct handle *h, const st
 				 "the expected offset depends on a write that is still in flight");
 		return;
 	}
-	if (is_conditional(h) && conditional_needs_fetch(fs_reading(req, true), fs, h)) {
+	if (is_conditional(h) ? conditional_needs_fetch(fs_reading(req, true), fs, h)
+			      : awaits_logs(req, h, wr)) {
 		fs_redo(req);
 		return;
 	}
