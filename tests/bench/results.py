@@ -6,7 +6,7 @@ OK, CLOSE, MISSED, NO_RESULT, NO_CLAIM = "ok", "close", "MISSED", "NO RESULT", "
 # Against one of these references, topicfs runs with sync=false, except in the groups that measure
 # what its syncs cost.
 UNSYNCED_REFERENCES = {"forward", "empty", "native", "Kafka", "MM2", "beanstalkd"}
-SYNCED_GROUPS = {"defaults", "flush", "fsync"}
+SYNCED_GROUPS = {"defaults", "flush", "fsync", "load"}
 
 
 class Metric:

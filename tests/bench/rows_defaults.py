@@ -2,13 +2,24 @@
 Records have 1 KB. CPU time includes all kernel threads, so the machine must be idle."""
 import contextlib
 import functools
+import math
 import os
-import statistics
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from rows_kafka import JARS, Kafka, Topicfs, certificates, output_of, shared_arm, spawn
+from rows_flush import disk_rate
+from rows_kafka import (
+    JARS,
+    Kafka,
+    Topicfs,
+    certificates,
+    output_of,
+    shared_arm,
+    spawn,
+    warmed,
+)
 from rows_scaling import touch_memory
 from sides import Failed
 
@@ -18,9 +29,10 @@ LIGHT = {"batches16": "16 KB batches, 16 partitions", "batches100": "16 KB batch
          "keyed": "2 KB batches, 100 partitions"}
 JAVA = ("plain", "lz4", "keyed")
 RATES = (("produce 1 KB", "produce_plain", "/s"), ("consume 1 KB", "consume_plain", "/s"),
-         ("produce 100 B", "produce_small", "/s"), ("one record per call", "single16", "/s"),
-         ("end-to-end p50", "latency100", "ns"))
-LIGHT_S, JAVA_S, PASSES = 1, 3, 3
+         ("produce 100 B", "produce_small", "/s"), ("end-to-end p50", "latency100", "ns"))
+# topicfs cannot outrun the disk, so it need not match Kafka's rate above this share of the disk's.
+DISK_SHARE = 0.9
+LIGHT_S, JAVA_S = 1, 3
 WARM_UP_S = {Topicfs: 1, Kafka: 12}
 PAGE_CACHE = 1200 << 20
 RECORD, TAIL_CONSUMERS = 1000, 4
@@ -63,6 +75,33 @@ class SlowDisks:
         return self.stack.enter_context(slow_drive(self.bench, self.preexec, name)) + "/data"
 
 
+class InMemory:
+    """Stands in for the benchmark, and puts the data directories on tmpfs."""
+
+    def __init__(self, bench: Any, directory: str):
+        self.bench, self.directory = bench, directory
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.bench, name)
+
+    def sub(self, name: str) -> str:
+        return os.path.join(self.directory, name)
+
+
+def in_memory(bench: Any, preexec: Callable[[], None], kind: Any) -> Run:
+    workloads = ["light_produce"]
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as directory, \
+            warmed(lambda: kind(InMemory(bench, directory), preexec, 1), workloads) as server:
+        touch_memory(PAGE_CACHE)
+        return dict(server.franz_go(server.client, LIGHT_S, workloads))
+
+
+def with_goal(bench: Any, arm: Callable[[], Run], is_reference: bool) -> Run:
+    run = arm()
+    limit = DISK_SHARE * disk_rate(bench) / RECORD if is_reference else math.inf
+    return run | {"produce_goal": min(run["produce_plain"], limit)}
+
+
 def light_pass(server: Any, workloads: tuple[str, ...]) -> Run:
     run: Run = {}
     for name in workloads:
@@ -76,10 +115,9 @@ def light_pass(server: Any, workloads: tuple[str, ...]) -> Run:
 
 def one_broker(server: Any, is_complete: bool) -> Run:
     workloads = (*LIGHT, "tail", "bulk") if is_complete else tuple(LIGHT)
-    for _ in range(2 if isinstance(server, Kafka) else 1):
+    for _ in range(3 if isinstance(server, Kafka) else 1):
         server.franz_go(server.client, LIGHT_S, workloads)
-    runs = [light_pass(server, workloads) for _ in range(PASSES)]
-    return {key: statistics.median(run[key] for run in runs) for key in runs[0]}
+    return light_pass(server, workloads)
 
 
 def three_brokers(server: Any, is_complete: bool) -> Run:
@@ -105,25 +143,37 @@ def rows(bench: Any, preexec: Callable[[], None], Row: Any, Metric: Any) -> list
         arms = {"topicfs": lambda: arm(Topicfs), "Kafka": lambda: arm(Kafka)}
         if not is_slow:
             arms["sync=false"] = lambda: arm(Topicfs, "log.sync=false")
-        return Row(key, "defaults", arms, metrics, rounds=1, is_reported=True)
+        rounds = 3 if any(metric.target for metric in metrics) else 1
+        return Row(key, "defaults", arms, metrics, rounds=rounds, is_reported=True)
 
-    def light(suffix: str = "", has_target: bool = False, over: str = "topicfs") -> list[Any]:
+    def light(suffix: str = "", over: str = "topicfs", most: float | None = None,
+              keyed_most: float | None = None) -> list[Any]:
         return [Metric(f"CPU, {title}{suffix}", f"{key}_total_cpu", "ns", over=over, under="Kafka",
-                       most=(1 if key == "keyed" else 0.7) if has_target else None)
+                       most=keyed_most if key == "keyed" else most)
                 for key, title in LIGHT.items()]
 
     def java(suffix: str = "", **how: Any) -> list[Any]:
         return [Metric(f"CPU, 3 brokers, TLS, Java, {load}{suffix}", f"java_{load}_total_cpu", "ns",
                        under="Kafka", is_starved=True, **how) for load in JAVA]
 
-    rates = {kind: shared_arm(bench, functools.partial(kind, bench, preexec, 1),
-                              ("small", "plain", "single16", "latency100"))
-             for kind in (Topicfs, Kafka)}
+    kinds = {"topicfs": Topicfs, "Kafka": Kafka}
+    rates = {name: functools.partial(with_goal, bench, shared_arm(
+        bench, functools.partial(kind, bench, preexec, 1),
+        ("small", "plain", "single16", "latency100")), kind is Kafka)
+        for name, kind in kinds.items()}
+    tmpfs = {name: functools.partial(in_memory, bench, preexec, kind)
+             for name, kind in kinds.items()}
     return [
-        Row("defaults-rates", "defaults", {"topicfs": rates[Topicfs], "Kafka": rates[Kafka]},
-            [Metric(*rate, under="Kafka") for rate in RATES], rounds=3, is_reported=True),
+        Row("defaults-rates", "defaults", rates, [
+            *(Metric(*rate, under="Kafka") for rate in RATES),
+            Metric("one record per call", "single16", "/s", under="Kafka", least=1.5),
+            Metric("produce 1 KB, against Kafka or the disk", "produce_goal", "/s", under="Kafka",
+                   least=1)], rounds=3),
+        Row("defaults-tmpfs", "defaults", tmpfs, [
+            Metric("light client on tmpfs: produce 1 KB", "light_produce", "/s", under="Kafka",
+                   least=2)], rounds=3),
         row("defaults-one", 1, False, [
-            *light(has_target=True), *light(", sync=false", over="sync=false"),
+            *light(most=0.5, keyed_most=1), *light(", sync=false", over="sync=false"),
             Metric("CPU, consuming a backlog", "batches16_backlog_warm_cpu", "ns", under="Kafka",
                    most=0.6),
             Metric("CPU, consuming at the end", "tail", "ns", under="Kafka", most=0.6),
@@ -132,5 +182,5 @@ def rows(bench: Any, preexec: Callable[[], None], Row: Any, Metric: Any) -> list
             *java(most=0.5), *java(", sync=false", over="sync=false"),
             Metric("end-to-end p50, 3 brokers, TLS", "latency100", "ns", under="Kafka",
                    is_starved=True, most=0.6)]),
-        row("defaults-one-slow", 1, True, light(", 2 ms drive")),
+        row("defaults-one-slow", 1, True, light(", 2 ms drive", most=0.7)),
         row("defaults-three-slow", 3, True, java(", 2 ms drives"))]

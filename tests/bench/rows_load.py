@@ -57,8 +57,9 @@ def rows(bench, preexec, Row, Metric):
                    under=None)],
             rounds=1),
         Row("load-kafka", "load", {"topicfs": topicfs, "Kafka": kafka}, [
-            *(busiest(codec, codec, under="Kafka", is_starved=True) for codec in CODECS),
+            busiest("plain", "plain", under="Kafka", is_starved=True, most=0.6),
+            busiest("lz4", "lz4", under="Kafka", is_starved=True),
             Metric("CPU per record, plain", "load_plain_warm_cpu", "ns", under="Kafka",
                    is_starved=True, most=1),
             Metric("end-to-end p99, plain", "load_plain_p99", "ns", under="Kafka",
-                   is_starved=True)], rounds=1)]
+                   is_starved=True)], rounds=3)]

@@ -158,7 +158,8 @@ def rows(bench, preexec, Row, Metric):
         Row("queue-rate", "queue", {"topicfs": lambda: through_http(bench, preexec),
                                     "beanstalkd": lambda: by_beanstalkd(bench, preexec),
                                     "mount": lambda: through_mount(bench)}, [
-            Metric("HTTP queue, single jobs, 16 workers", "queue16", "/s", under="beanstalkd"),
+            Metric("HTTP queue, single jobs, 16 workers", "queue16", "/s", under="beanstalkd",
+                   least=0.6),
             Metric("HTTP queue, 100 jobs per call", "queue100", "/s"),
             Metric("mount queue, single jobs, 16 workers", "queue16", "/s", over="mount",
                    under="beanstalkd", least=2)], rounds=3),

@@ -160,7 +160,7 @@ def rows(bench, Row, Metric):
     return [compare("thin-read", bulk_read, "bulk reads", "bytes", "MB/s", 0.5),
             compare("thin-write", bulk_write, "64 KiB writes", "bytes", "MB/s", 0.5),
             compare("thin-append", appends, "single appends", "rate", "/s"),
-            compare("thin-queue", queue, "queue with 16 workers", "queue16", "/s"),
+            compare("thin-queue", queue, "queue with 16 workers", "queue16", "/s", 0.6),
             shell_row(bench, Row, Metric),
             Row("thin-idle", "thin", {"topicfs": functools.partial(idle_workers, bench)}, [
                 Metric("HTTP gateway with 2,000 idle workers", "rss", "KiB", limit=200 * 1024)],
