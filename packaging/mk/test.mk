@@ -186,6 +186,8 @@ SUITE = tests/lib/runner/suite --make '$(MAKE)'
 # Builds its goals in parallel. One more job than cores compiles while another one downloads.
 PARALLEL = $(MAKE) --no-print-directory -s -j$$(($$(nproc) + 1))
 SHORT = $(SUITE) --short $(if $(SEED),--seed '$(SEED)')
+# `test-slow` runs these.
+SLOW_PROGRAMS := lint,mixed,model_plog,coordinators
 cluster_LAYERS := mount-follower mount-remote mount-thin
 
 .PHONY: test test-slow test-all test-tools slow-tools
@@ -194,7 +196,8 @@ slow-tools: test-tools setup-slow $(DATA_TOOLS) $(S3_SERVERS) $(RELEASES) $(UUTI
 slow-tools: $(AXE) $(PROMTOOL) $(NGINX)
 test: setup-test ## run the fixed set of tests; [SEED=1]
 	@$(PARALLEL) test-tools build-mount
-	@$(SHORT) --plain --except lint mount mount-refused $(cluster_LAYERS) golden tidy unit sim
+	@$(SHORT) --plain --except $(SLOW_PROGRAMS) mount mount-refused $(cluster_LAYERS) \
+		golden tidy unit sim
 
 test-slow: setup-slow ## run the slow mount cases, linters, sanitizers, fuzzers and faults; [SEED=1]
 	@$(PARALLEL) slow-tools build-mount

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: timeout=120
+# flags: slow timeout=120
 # A cluster is upgraded to a simulated next release, in which changing permissions is a new feature.
 # The metadata rejects that feature until the upgrade is finalized, which needs every broker and
 # connected mount. With upgrade.finalize=manual on any broker, a downgrade stays possible.

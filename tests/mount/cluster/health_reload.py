@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 # `health` does not report a broker that reloads, but does report a later stop.
 from health import await_problem, problems
 from three import *

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 """topicfs pipe runs any filter on any records, isolates bad records, and stops cleanly."""
 from t import *
 

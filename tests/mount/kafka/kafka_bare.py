@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: timeout=120
+# flags: slow timeout=120
 """With storage.format=batches, uncompressed batches are stored as they were sent, and consumers
 get them from the page cache. No reader sees a difference, or a corrupt record."""
 import itertools

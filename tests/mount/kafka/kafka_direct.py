@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: slow
 # With --direct, the gateway lends busy connections to the broker. A client must not notice when a
 # loan begins or ends, unless the broker crashes.
 import os

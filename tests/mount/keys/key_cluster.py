@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: timeout=120
+# flags: slow timeout=120
 # Every kind of mount reads, follows and conditionally writes keys, while brokers reload and crash.
 import threading
 from concurrent.futures import ThreadPoolExecutor

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: timeout=120
+# flags: slow timeout=120
 # An ordinary user follows docs/operations/cluster.md, and gets a cluster that needs TLS and logins,
 # that grows, and that survives a rolling restart. No broker's directory has an authority's key.
 import ctypes

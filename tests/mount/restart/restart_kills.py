@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: alone timeout=120 repeat=kills
+# flags: slow alone timeout=120 repeat=kills
 # 20 kill -9 (TOPICFS_KILLS) under 8 writers lose no record whose fsync returned: none is torn,
 # none is there twice, each writer's stand in its order, offsets have no gap, and what each kill
 # leaves is no fault to verify.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: alone timeout=120
+# flags: slow alone timeout=120
 """A gateway or a broker that stops or reloads finishes its requests. No outcome is unknown, and no
 fsync() fails."""
 

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# flags: waits
 # Once a URL has worked, no response or certificate of a proxy ends a thin client, and neither does
 # a token that is rotated late. A gateway's own rejection does, however a proxy passes it on.
 from proxies import Proxy, read_head, relay, respond, tls_server

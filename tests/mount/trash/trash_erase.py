@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# flags: timeout=240
+# flags: slow timeout=240
 # A purge erases a topic's records from every file of a single broker and of a cluster. The other
 # records and producers survive a kill.
 import os
