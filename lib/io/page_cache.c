@@ -60,9 +60,11 @@ bool page_cache_has(int fd, uint64_t pos, size_t len)
 
 	if (!len)
 		return true;
-	/* cachestat() also counts pages that are still being read, of which the last comes last. */
+	/* cachestat() also counts pages that are still being read, of which the last comes last. A
+	 * dirty page is not among them. */
 	if (!syscall(SYS_CACHESTAT, fd, &range, &counts, 0) && counts.nr_cache >= cnt &&
-	    (preadv2(fd, &byte, 1, (off_t)(pos + len - 1), RWF_NOWAIT) >= 0 || errno != EAGAIN))
+	    (counts.nr_dirty >= cnt ||
+	     preadv2(fd, &byte, 1, (off_t)(pos + len - 1), RWF_NOWAIT) >= 0 || errno != EAGAIN))
 		return true;
 	return has_pages(fd, &range, page);
 }
