@@ -222,6 +222,7 @@ enum session_lookup session_lookup_of(int32_t tid, int *ret_flags)
 
 int32_t session_tgid(int32_t tid)
 {
+	static thread_local int32_t last;
 	int32_t ids[NAMESPACE_LEVELS];
 	char path[64];
 	int depth;
@@ -233,10 +234,14 @@ int32_t session_tgid(int32_t tid)
 	/* Fast path: most callers are the main thread, which tgkill() confirms without /proc. */
 	if (session_is_thread_of(tid, tid))
 		return tid;
+	/* The threads of one program often take turns. */
+	if (last && session_is_thread_of(tid, last))
+		return last;
 	depth = proc_depth();
 	session_proc_path(tid, "status", path);
-	return depth >= 0 && read_ids(path, depth ? "NStgid:" : "Tgid:", ids) > depth ? ids[depth]
+	last = depth >= 0 && read_ids(path, depth ? "NStgid:" : "Tgid:", ids) > depth ? ids[depth]
 										      : tid;
+	return last;
 }
 
 /* Both IDs are those of /proc. Returns 0 if the parent is unknown. */
