@@ -142,8 +142,8 @@ static const char *error_text(const struct handle *h, int err)
 		return "the broker restarted, and this range no longer has the records from which "
 		       "its size was computed: reopen the file";
 	if (err == RANGE_CHANGED)
-		return "compaction or a schema change has altered this range since its size was "
-		       "computed: reopen the file";
+		return "an erasure, compaction or a schema change has altered this range "
+		       "since its size was computed: reopen the file";
 	if (err == -ESTALE)
 		return "retention deleted the records at this position: reopen the file";
 	for (uint32_t i = 0; i < h->range->s.part_cnt; i++) {
