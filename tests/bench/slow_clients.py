@@ -4,6 +4,7 @@
 
 It prints a line when it is ready, and reads the monotonic times at which to begin and to end. Then
 it prints when each call was due and how long after that it returned, in nanoseconds."""
+import contextlib
 import http.client
 import itertools
 import json
@@ -86,9 +87,13 @@ def transaction() -> Iterator[None]:
     os.mkdir(f"{MOUNT}/transactions/x")
     with open(f"{MOUNT}/transactions/x/control", "r+b", buffering=0) as control:
         for partition in PARTITIONS:
-            control.write(b"begin\n")
-            write(f"transactions/x/topics/t/{partition}", RECORD)
-            control.write(b"commit\n")
+            # A change of the coordinator aborts the open transaction.
+            while True:
+                with contextlib.suppress(ConnectionAbortedError):
+                    control.write(b"begin\n")
+                    write(f"transactions/x/topics/t/{partition}", RECORD)
+                    control.write(b"commit\n")
+                    break
             yield
 
 
