@@ -462,8 +462,8 @@ MUST_CHECK int plog_flush_indexes(struct plog *p);
 /* Closes descriptors of all segments that the present round of the disk has not used, nor anybody
  * refers to; returns how many. */
 unsigned plog_relieve(struct plog *p);
-/* Closes descriptors of segments that nobody used for a while; returns how many. Also repeats the
- * deletions that failed in plog_raise_start(). */
+/* Closes the descriptors of idle segments, and returns their number. It also repeats the deletions
+ * that failed in plog_raise_start(). */
 unsigned plog_close_idle(struct plog *p);
 /* Frees preallocated blocks of the active segment that are out of proportion to its length, as
  * earlier releases left them. Call it after recovery and before the first append. Best effort. */
