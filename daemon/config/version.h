@@ -2,7 +2,7 @@
 #ifndef TOPICFS_DAEMON_CONFIG_VERSION_H
 #define TOPICFS_DAEMON_CONFIG_VERSION_H
 
-#define TOPICFS_VERSION "0.5.0"
+#define TOPICFS_VERSION "0.6.0"
 
 /* The abbreviated hash, or "unknown" if the source tree is not a Git checkout. */
 const char *version_commit(void);

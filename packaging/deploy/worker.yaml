@@ -23,7 +23,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: worker
-          image: localhost/topicfs:0.5.0
+          image: localhost/topicfs:0.6.0
           # Each job of the queue `copy` appends its record from `jobs` to `done`.
           command: [topicfs, work, copy, jobs, --, topicfs, file, write, topics/done/all]
           env:

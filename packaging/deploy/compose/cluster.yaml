@@ -5,7 +5,7 @@
 # Kafka clients connect to localhost:9092 from the host, and to broker1:19092 from other containers.
 # The console is at http://localhost:8080/.
 x-broker: &broker
-  image: localhost/topicfs:0.5.0
+  image: localhost/topicfs:0.6.0
   depends_on:
     certs:
       condition: service_completed_successfully
@@ -24,7 +24,7 @@ x-environment: &environment
 services:
   # Issues the certificates with which the brokers authenticate each other, and exits.
   certs:
-    image: localhost/topicfs:0.5.0
+    image: localhost/topicfs:0.6.0
     command: [cert, /certs, 1@broker1, 2@broker2, 3@broker3]
     volumes:
       - certs:/certs

@@ -6,7 +6,7 @@
 # The console is at http://localhost:8080/.
 services:
   topicfs:
-    image: localhost/topicfs:0.5.0
+    image: localhost/topicfs:0.6.0
     environment:
       # Clients need no token, so the ports are published on loopback only.
       TOPICFS_ANONYMOUS: "true"
