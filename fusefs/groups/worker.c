@@ -177,8 +177,9 @@ static int set_request(struct read_ctx *rc, struct fs *fs, struct handle *h,
 	int r = buf_reserve(&f->state, len);
 
 	f->state.err = 0;
+	/* The renderer comes first, because a failure must leave the previous request in effect. */
 	h->view.format = VIEW_JSONL;
-	if (!r && !h->renderer)
+	if (!r && !h->renderer && memmem(text, len, "jsonl", strlen("jsonl")))
 		r = render_open(fs, h, c);
 	h->view.format = f->format;
 	if (!r)

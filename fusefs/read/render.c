@@ -17,7 +17,7 @@ int render_open(struct fs *fs, struct handle *h, const struct be_caller *c)
 {
 	struct renderer *r;
 
-	if (h->view.format != VIEW_JSONL || h->can_write)
+	if (h->view.format != VIEW_JSONL || !h->can_read)
 		return 0;
 	r = malloc(sizeof(*r));
 	if (!r)

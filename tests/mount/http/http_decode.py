@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-# encode=true stores plain JSON as Avro. decode=true converts it back in reads, event streams and
-# groups, and leaves every other record as it is without the parameter.
+# encode=true stores plain JSON as Avro. decode=true converts it back in reads, event streams,
+# groups and queues, and leaves every other record as it is without the parameter.
 import base64
 import json
 from urllib.parse import urlencode
 
-from t import Broker, assert_eq, make_topic
+from t import Broker, assert_eq, make_group, make_topic
 from web import API, Web, refused
 
 ORDER = {
@@ -103,4 +103,8 @@ with Broker(), Web() as web:
     member = "group_id=g&max_messages=1&decode="
     polls = [values(member + flag, web.poll) for flag in ("true", "false", "true")]
     assert_eq([[order(64)], [packed(1)], [order(66)]], polls)
+    make_group("q", "mode=queue")
+    jobs = [web.post("consumer-groups/q/receive?decode=" + flag, {"topic": "t"}).json["messages"][0]
+            for flag in ("true", "false", "true")]
+    assert_eq([order(64), packed(1), order(66)], [j.get("value_base64") or j["value"] for j in jobs])
     other_records()
