@@ -209,6 +209,8 @@ void unpark(struct fs *fs, struct parked *p)
 
 static void retry_read(struct parked *p)
 {
+	WORK_ON_FILE(p->h);
+
 	consume_read(&(struct file_read){ p->fs, p->req, p->h, p->size, p->off, p->flags, p,
 					  fs_reading(p->req, true) });
 }

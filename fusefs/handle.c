@@ -215,3 +215,13 @@ int handle_own_lock(struct handle *h, uint64_t owner)
 	owners[h->lock_owner_cnt++] = owner;
 	return 0;
 }
+
+struct work_scope handle_object(const struct handle *h)
+{
+	if (h->transaction)
+		return (struct work_scope){ .kind = OF_TRANSACTIONS, .name = h->transaction->name };
+	if (h->group)
+		return (struct work_scope){ .kind = OF_GROUPS, .name = h->group->name };
+	return (struct work_scope){ .kind = OF_PARTITIONS,
+				    .name = h->part ? part_work_name(h->part) : NULL };
+}

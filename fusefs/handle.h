@@ -168,4 +168,10 @@ static inline bool handle_is_consumer(const struct handle *h)
 	return h->mode == READ_MEMBER || h->mode == READ_JOIN || h->mode == READ_QUEUE;
 }
 
+/* The object that a request on the file works on. */
+struct work_scope handle_object(const struct handle *h);
+#define WORK_ON_FILE(h)                                                                            \
+	const struct work_scope object = handle_object(h);                                         \
+	WORK_ON(object.kind, object.name)
+
 #endif

@@ -258,17 +258,6 @@ static bool is_other_reader(struct handle *h, int32_t tid)
 	return session_tgid(tid) != h->last_tgid;
 }
 
-/* The object that a request on the file works on. */
-static struct work_scope object_of(const struct handle *h)
-{
-	if (h->transaction)
-		return (struct work_scope){ .kind = OF_TRANSACTIONS, .name = h->transaction->name };
-	if (h->group)
-		return (struct work_scope){ .kind = OF_GROUPS, .name = h->group->name };
-	return (struct work_scope){ .kind = OF_PARTITIONS,
-				    .name = h->part ? part_work_name(h->part) : NULL };
-}
-
 void op_read(struct fs_req *req, struct handle *h)
 {
 	const size_t size = req->in.size;
@@ -276,7 +265,7 @@ void op_read(struct fs_req *req, struct handle *h)
 	struct fs *fs = req->fs;
 	/* A read() names its caller's open files as the owner, a page's read nobody. */
 	unsigned flags = req->in.flags | (req->in.owner ? 0 : READ_MAPPED);
-	WORK_ON(object_of(h).kind, object_of(h).name);
+	WORK_ON_FILE(h);
 
 	if (held_line_read(req, h))
 		return;
@@ -328,7 +317,7 @@ static bool publishes(const struct handle *h)
 
 void ops_write(struct fs_req *req, struct handle *h, const struct file_write *wr)
 {
-	WORK_ON(object_of(h).kind, object_of(h).name);
+	WORK_ON_FILE(h);
 	const char *data = wr->data;
 	const struct file_ops *ops;
 	size_t len = wr->len;

@@ -75,7 +75,7 @@ $(B)/tests/mount/gated: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
 	store_open round_turn round_tick fsync fdatasync sync_file_range fallocate64 mkdirat \
 	part_append pread64 disk_submit disk_wait disk_boot_id)
 $(B)/tests/mount/aborting: private LDFLAGS += $(addprefix -Wl$(comma)--wrap=, \
-	group_offset_put part_append segment_write)
+	group_offset_put part_append render_record segment_write)
 $(addprefix $(B)/tests/mount/,traced newer gated aborting): $(B)/%: $(B)/programs/cli/main.o \
 		$(B)/%.o $(TESTLIB) $(call archives,programs/cli)
 	$(call link,programs/cli)

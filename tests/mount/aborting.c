@@ -3,6 +3,7 @@
  * "fixed" once the file TOPICFS_FIXED exists.
  */
 #include "daemon/coordinators/core/group.h"
+#include "fusefs/read/render.h"
 #include "replication/part.h"
 #include "store/log/segment.h"
 
@@ -20,6 +21,7 @@ static bool triggers(const void *data, size_t len, const char *marker)
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names.
 typeof(group_offset_put) __real_group_offset_put, __wrap_group_offset_put;
 typeof(part_append) __real_part_append, __wrap_part_append;
+typeof(render_record) __real_render_record, __wrap_render_record;
 typeof(segment_write) __real_segment_write, __wrap_segment_write;
 
 /* The offset is already in the log, so every load of the group aborts too. */
@@ -38,6 +40,14 @@ enum append_verdict __wrap_part_append(struct be_partition *p, const struct part
 	if (from && from->kind == ORIGIN_COMMIT && what->recs)
 		ASSERT(!triggers(what->recs->value, what->recs->value_len, "poison-commit"));
 	return __real_part_append(p, what, from, condition, ret, why);
+}
+
+/* The read has waited for this record, so the abort is not inside its request. */
+void __wrap_render_record(const struct handle *h, struct buf *out, const struct be_partition *part,
+			  const struct record *r)
+{
+	ASSERT(!triggers(r->value, r->value_len, "poison-read"));
+	__real_render_record(h, out, part, r);
 }
 
 /* The next process replays the write. */

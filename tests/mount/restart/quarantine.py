@@ -11,7 +11,7 @@ from clients import Kafka
 from health import await_clear, await_problem
 from kafka_wire import NOT_AVAILABLE, Connection, Transactional, settled
 from t import (CASE_DIR, MNT, Broker, allow_log, append, assert_eq, assert_errno,
-               assert_errors_line, make_topic, serving, wait_until)
+               assert_errors_line, make_group, make_topic, serving, wait_until)
 from web import Web
 
 FIXED = f"{CASE_DIR}/fixed"
@@ -104,3 +104,9 @@ with Aborting(env={"TOPICFS_FIXED": FIXED}), Kafka() as gateway:
 os.unlink(FIXED)
 with Aborting(env={"TOPICFS_FIXED": FIXED}):
     assert_eq(1, quarantined())
+    # So is a queue whose waiting read aborts the broker when it gets its record.
+    make_topic("jobs")
+    make_group("waiting", "mode=queue", "redelivery.backoff.ms=0")
+    append("jobs/after/500ms", b"poison-read\n")
+    assert_errno("ECONNABORTED", read, "groups/waiting/topics/jobs.json")
+    assert_eq(2, quarantined())
