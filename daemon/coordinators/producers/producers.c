@@ -235,6 +235,12 @@ static int admit_session(struct producers *all, uint64_t *session, struct be_why
 	return 0;
 }
 
+/* __transaction_state is created for the first writer, which waits in be_producer_wait(). */
+static bool lacks_state_topic(const struct producers *all)
+{
+	return !host_topic_find(all->host, tenure_topic_name(&all->tenure));
+}
+
 int be_producer_open(struct read_ctx *rc, struct host *host, struct be_topic *t, const char *name,
 		     bool writes, uint64_t session, struct be_producer **ret, struct be_why *why)
 {
@@ -252,8 +258,7 @@ int be_producer_open(struct read_ctx *rc, struct host *host, struct be_topic *t,
 			why, -EINVAL,
 			"a new producer cannot end in .jsonl: omit that suffix to store each "
 			"line as a value, or use .json to write records as JSON");
-	/* __transaction_state is created for the first writer. */
-	if (writes && !host_topic_find(host, tenure_topic_name(&all->tenure)))
+	if (writes && lacks_state_topic(all))
 		return -EINPROGRESS;
 	if (!p)
 		p = producers_add(all, t, name, t->part_cnt);
@@ -532,7 +537,8 @@ int be_producer_start(struct read_ctx *rc, struct host *host, struct be_producer
 	int r = get(rc, all, opened->topic, opened->name, &p, why);
 
 	if (!r)
-		r = producers_start_at(all, opened, pos, why);
+		r = lacks_state_topic(all) ? -EINPROGRESS
+					   : producers_start_at(all, opened, pos, why);
 	be->home = all->home;
 	return r;
 }

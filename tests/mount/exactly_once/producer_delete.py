@@ -27,6 +27,8 @@ def is_deleted(name, flags, line=b"delete\n"):
 
 with Broker() as broker:
     make_topic("t")
+    # No producer has written yet, and the position does not fit in the 31 bits of a batch.
+    command("far", b"start %d\n" % 2**40)
     for each in "a", "b":
         append(f"t/producers/{each}", b"one\n")
     append("t/producers/c.json", b'{"value":"one"}\n{"val')
@@ -40,9 +42,7 @@ with Broker() as broker:
     assert_errno("ENOTEMPTY", command, "c.json", b"delete\n")
     wait_until(lambda: is_deleted("c.json", os.O_APPEND, b"delete force\n"))
     command("unknown", b"delete\n")
-    assert_eq((0, ["b"]), (size("a"), os.listdir(topic("t/producers"))))
-    # A position that does not fit in the 31 bits of a batch.
-    command("far", b"start %d\n" % 2**40)
+    assert_eq((0, ["b", "far"]), (size("a"), sorted(os.listdir(topic("t/producers")))))
     append("t/producers/far", b"far\n")
     broker.kill()
     broker.start()
