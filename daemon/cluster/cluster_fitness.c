@@ -60,7 +60,7 @@ enum part_unfit cluster_unfit(const struct cluster *c, uint32_t node, const uint
 		return PART_FIT;
 	memcpy(part.topic_id, topic_id, 16);
 	if (node == c->self.node)
-		return find(&c->fitness, &part);
+		return find(&c->fitness, &part) ?: c->probes.is_late ? PART_LAGGING : PART_FIT;
 	p = cluster_peer(c, node);
 	if (!p)
 		return PART_FIT;
@@ -215,7 +215,7 @@ void fitness_step(struct cluster *c)
 	if (replace(c, &c->fitness, &own) ||
 	    (!is_empty(&c->fitness) && c->mono_ms - c->unfit_sent_ms >= REPEAT_MS))
 		broadcast(c);
-	c->has_unfit = !is_empty(&c->fitness) || c->probes.probation_cnt;
+	c->has_unfit = !is_empty(&c->fitness) || c->probes.probation_cnt || c->probes.is_late;
 	for (unsigned i = 0; i < c->peer_cnt; i++) {
 		struct fitness *f = &c->peers[i].fitness;
 

@@ -19,6 +19,8 @@
 #define FIRST_RTT_MS 250
 /* A probation ends when the broker has not been late for this long. */
 #define PROBATION_MS 5000
+/* A broker that has another one on probation repeats that at least this often. */
+#define ACCUSATION_MS 1000
 /* The time between probes after the voters have failed to renew the lease. */
 #define RETRY_MS 500
 
@@ -141,6 +143,14 @@ static void note_rtt(struct cluster *c, int64_t rtt_ms)
 	c->probes.peak_ms = c->mono_ms;
 }
 
+/* The controller checks the leaders in its next step. */
+static void review_leaders(struct cluster *c, bool is_unfit)
+{
+	c->has_unfit |= is_unfit;
+	c->preferred_index = 0;
+	c->preferred_ms = INT64_MIN / 2;
+}
+
 static void set_probation(struct cluster *c, struct peer *p, bool is_on)
 {
 	if (p->probe.is_on_probation == is_on)
@@ -154,9 +164,7 @@ static void set_probation(struct cluster *c, struct peer *p, bool is_on)
 		       p->node, (long long)p->probe.lag_ms);
 	else
 		LOG_AT(LOG_INFO, p->address, 0, "the probation of broker %u has ended", p->node);
-	c->has_unfit |= is_on;
-	c->preferred_index = 0;
-	c->preferred_ms = INT64_MIN / 2;
+	review_leaders(c, is_on);
 	c->has_changed_brokers = true;
 }
 
@@ -218,6 +226,26 @@ static bool judge(struct cluster *c)
 	return is_awaited;
 }
 
+/* Only the controller can move leaderships, so it must also give up its own. */
+static void judge_self(struct cluster *c)
+{
+	unsigned cnt = 0, accusing_cnt = 0;
+	bool is_late;
+
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++) {
+		if (!is_probed(c, p))
+			continue;
+		cnt++;
+		accusing_cnt +=
+			p->probe.accusing_ms && c->mono_ms - p->probe.accusing_ms < ACCUSATION_MS;
+	}
+	is_late = c->leads && accusing_cnt > cnt / 2;
+	if (is_late != c->probes.is_late)
+		review_leaders(c, is_late);
+	c->probes.is_late = is_late;
+	c->probes.is_accused = accusing_cnt;
+}
+
 bool probes_is_on_probation(const struct cluster *c, uint32_t node)
 {
 	const struct peer *p = c->probes.probation_cnt ? cluster_peer(c, node) : NULL;
@@ -243,6 +271,8 @@ void probes_on_message(struct cluster *c, struct peer *p, const struct wire_prob
 	if (!is_enabled(c))
 		return;
 	if (!m->last_index) {
+		p->probe.accusing_ms = m->is_late ? c->mono_ms : 0;
+		c->probes.is_accused |= m->is_late;
 		response.last_index = MAX(last_index(c), 1);
 		send_probe(c, p->node, &response);
 		return;
@@ -268,10 +298,12 @@ static void send_probes(struct cluster *c, bool is_round)
 	all->sent_ms = c->mono_ms;
 	all->asked_cnt++;
 	witness_put(&all->witness, last_index(c), c->mono_ms);
-	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++)
+	for (const struct peer *p = c->peers; p < c->peers + c->peer_cnt; p++) {
+		m.is_late = p->probe.is_on_probation;
 		if ((is_round && is_probed(c, p)) ||
 		    (cluster_is_reachable(c, p->node) && cluster_votes(c, &p->self)))
 			send_probe(c, p->node, &m);
+	}
 }
 
 void probes_step(struct cluster *c)
@@ -283,6 +315,8 @@ void probes_step(struct cluster *c)
 	int64_t round_due_ms = INT64_MAX;
 
 	all->due_ms = INT64_MAX;
+	if (all->is_accused)
+		judge_self(c);
 	if (!is_enabled(c)) {
 		parts_on_lease(c->host->parts, LEASE_UNUSED);
 		return;
@@ -311,6 +345,10 @@ void probes_step(struct cluster *c)
 /* Only the controller reports, so that `health` has one line for each broker. */
 void probes_health(const struct cluster *c, struct health *h)
 {
+	if (c->probes.is_late)
+		health_report(h, HEALTH_BROKER_SLOW, HEALTH_SELF, 0,
+			      "it responds later than the other brokers, so partitions that can do "
+			      "without it have new leaders, but it is still the controller");
 	for (const struct peer *p = c->peers; c->leads && p < c->peers + c->peer_cnt; p++) {
 		char path[32];
 

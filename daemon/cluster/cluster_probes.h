@@ -3,7 +3,8 @@
  *
  * - A broker that responds far later than the others is put on *probation*. Leaders drop it from
  *   the ISR and do not wait for it, and the controller moves its leaderships. Each broker judges
- *   for itself, and no record depends on that judgment.
+ *   for itself, and no record depends on that judgment. The controller learns from the probes
+ *   that it is late itself.
  * - Such a broker may not know that it was dropped. Before it reports the end of a log, it
  *   therefore needs a *read lease* (replication/read/part_lease.h), which the responses of a
  * majority of the voters give.
@@ -32,6 +33,7 @@ struct probe_peer {
 	uint64_t round;	     /* the last one that it has answered; 0: none on this connection */
 	int64_t late_ms;     /* when it was last found to be late */
 	int64_t lag_ms;	     /* by how much, at most, during this probation */
+	int64_t accusing_ms; /* when it last said that this broker is late; 0: it no longer does */
 	uint64_t probations; /* a counter for metrics */
 	bool is_on_probation;
 };
@@ -47,6 +49,8 @@ struct probes {
 	int64_t asked_cnt;	      /* the probes since its renewal last made progress */
 	int64_t due_ms;
 	unsigned probation_cnt;
+	bool is_accused; /* by any broker */
+	bool is_late;	 /* this is the controller, and most of the others have it on probation */
 };
 
 void probes_on_met(struct cluster *c, struct peer *p);

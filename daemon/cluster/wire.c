@@ -71,14 +71,21 @@ void wire_put_probe(struct buf *b, const struct wire_probe *p)
 	buf_put_le64(b, p->round);
 	buf_put_le64(b, (uint64_t)p->sent_ms);
 	buf_put_le64(b, p->last_index);
+	buf_put_u8(b, p->is_late);
 }
 
 static void get_probe(struct cursor *c, struct wire_probe *ret)
 {
+	uint8_t is_late;
+
 	ret->incarnation = cur_get_le64(c);
 	ret->round = cur_get_le64(c);
 	ret->sent_ms = (int64_t)cur_get_le64(c);
 	ret->last_index = cur_get_le64(c);
+	is_late = cur_get_u8(c);
+	ret->is_late = is_late;
+	if (is_late > 1)
+		c->err = -EBADMSG;
 }
 
 void wire_put_stop(struct buf *b, const struct wire_stop *s)

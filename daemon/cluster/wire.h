@@ -102,6 +102,7 @@ struct wire_probe {
 	uint64_t round;	      /* 0: it is only for the read lease */
 	int64_t sent_ms;      /* the requester's monotonic clock */
 	uint64_t last_index;  /* of the metadata log; 0 in a request */
+	bool is_late;	      /* the requester has the responder on probation */
 };
 
 struct wire_partition {

@@ -107,6 +107,26 @@ static void a_paused_broker_delays_nothing(struct program *p)
 	MUST(p, !probations(p, slow));
 }
 
+/* Each pause is too short for an election. */
+static void a_slow_controller_gives_up_its_partitions(struct program *p)
+{
+	const unsigned own = 3 - led - followed;
+
+	slow = other;
+	MUST(p, script_leader(p->c, TOPIC, own) == slow);
+	for (unsigned i = 0; i < 6; i++) {
+		fleet_hold(&p->c->fleet.v[slow], 0, 150000);
+		store(p, followed);
+		UNTIL(p, !is_paused(p));
+		program_sleep(p, 100000);
+	}
+	fleet_hold(&p->c->fleet.v[slow], 0, 150000);
+	for (unsigned k = 0; k < 3; k++)
+		store(p, k);
+	MUST(p, is_paused(p) && cluster_of(p, slow)->leads);
+	UNTIL(p, is_member(p, followed) && script_leader(p->c, TOPIC, own) == slow);
+}
+
 static void an_isolated_broker_shows_no_old_end(struct program *p)
 {
 	script_isolate(p->c, slow, true);
@@ -376,6 +396,7 @@ static void a_slow_drive_is_no_reason(struct program *p)
 
 static const struct script all[] = {
 	RULE(a_paused_broker_delays_nothing, 3),
+	RULE(a_slow_controller_gives_up_its_partitions, 3),
 	RULE(an_isolated_broker_shows_no_old_end, 3),
 	RULE(a_deposed_coordinator_shows_no_old_offset, 3),
 	RULE(commits_wait_for_the_lease, 3),
