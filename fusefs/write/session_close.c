@@ -18,6 +18,8 @@
 
 /* Bounds the pause of the event loop. */
 #define DESCRIPTOR_CNT_MAX 1024
+/* With more descriptors, the search can only find a duplicate. Shells keep theirs this low. */
+#define LOW_DESCRIPTOR_CNT 64
 /* The kernel's task flag, and field numbers of `stat` in proc(5). */
 #define PF_SIGNALED 0x400
 enum { STAT_FLAGS = 9, STAT_EXIT_CODE = 52 };
@@ -86,19 +88,23 @@ static enum session_close find_duplicate(int32_t tid, uint64_t ino)
 	enum session_close found = SESSION_CLOSE_LAST;
 	const struct dirent *e;
 	uint64_t other;
+	struct stat st;
 	char path[64];
+	int cnt_max;
 	DIR *dir;
 
 	session_proc_path(tid, "fd", path);
 	dir = opendir(path);
 	if (!dir)
 		return SESSION_CLOSE_UNKNOWN;
+	/* The size is the number of descriptors (Linux 6.2). */
+	cnt_max = !fstat(dirfd(dir), &st) && st.st_size > DESCRIPTOR_CNT_MAX ? LOW_DESCRIPTOR_CNT
+									     : DESCRIPTOR_CNT_MAX;
 	for (int cnt = 0; found == SESSION_CLOSE_LAST && (e = readdir(dir)); cnt++) {
-		if (cnt <= DESCRIPTOR_CNT_MAX &&
-		    (*e->d_name == '.' || !is_writable_file(dir, e->d_name)))
+		if (cnt <= cnt_max && (*e->d_name == '.' || !is_writable_file(dir, e->d_name)))
 			continue;
 		snprintf(path, sizeof(path), "fdinfo/%.10s", e->d_name);
-		if (cnt > DESCRIPTOR_CNT_MAX || !read_number(tid, path, "ino:", &other))
+		if (cnt > cnt_max || !read_number(tid, path, "ino:", &other))
 			found = SESSION_CLOSE_UNKNOWN;
 		else if (other == ino)
 			found = SESSION_CLOSE_DUPLICATE;
