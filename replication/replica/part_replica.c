@@ -173,11 +173,11 @@ static int last_epoch(struct part_replica *pr, int32_t *ret)
 }
 
 /* Whether the follower must hear the high watermark from this leader, even if it has not changed.
- */
+ * An orphaned copy needs any response, because only that discards it. */
 static bool needs_watermark(const struct part_replica *pr)
 {
 	return !pr->is_current || pr->matched_epoch < pr->r.set.epoch ||
-	       (!pr->is_settled && replica_set_can_commit(&pr->r.set));
+	       part_is_orphaned_copy(pr) || (!pr->is_settled && replica_set_can_commit(&pr->r.set));
 }
 
 /* Whether the next response could be applied without waiting for the disk. */

@@ -568,6 +568,24 @@ static void an_in_sync_replica_keeps_its_compacted_log(struct program *p)
 	MUST(p, !part_may_drop_records(pr));
 }
 
+/* The follower has every record and the high watermark, so the leader has no news for it. */
+static void an_orphaned_copy_rejoins_an_idle_partition(struct program *p)
+{
+	const unsigned leader = script_leader(p->c, "t", 0);
+	const unsigned away = script_another(p->c, leader, leader);
+	struct be_partition *part = partition_on(p, away);
+
+	append(p, leader, "0", "one\n");
+	EVENTUALLY(p, part->replica->is_settled && part->log->watermark == 1);
+	script_isolate(p->c, away, true);
+	EVENTUALLY(p, script_copy(p->c, "t", 0, away) == OLD_COPY);
+	part->log->copy_mark.epoch = 1;
+	part->replica->clean_since = 2;
+	script_isolate(p->c, away, false);
+	EVENTUALLY(p, script_copy(p->c, "t", 0, away) == IN_SYNC);
+	MUST(p, script_saw(p->c, "discarding it") && script_end_of(p->c, "t", 0, away) == 1);
+}
+
 /* A follower keeps its session through the controller, but cannot reach the leader. */
 static void tombstones_wait_for_a_running_follower(struct program *p)
 {
@@ -746,6 +764,7 @@ static const struct script all[] = {
 	RULE(an_in_sync_replica_keeps_its_compacted_log, 3),
 	RULE(compaction_alone_causes_no_rebuild, 3),
 	RULE(compaction_is_not_reported_as_a_loss, 3),
+	RULE(an_orphaned_copy_rejoins_an_idle_partition, 3),
 	RULE(tombstones_wait_for_a_running_follower, 3),
 	RULE(retention_trims_the_only_segment, 1),
 	RULE(retention_trims_the_only_segment, 3),
