@@ -185,6 +185,9 @@ static void offset_asked_for_while_a_commit_waits(struct program *p)
 	uint64_t looks_at;
 	unsigned own;
 
+	/* A probation would move the coordinator and abort the transaction. */
+	for (unsigned i = 0; i < p->c->cnt; i++)
+		p->c->fleet.v[i].options.config.broker_lag_ms = 1000;
 	found(p);
 	own = script_coordinator(p->c);
 	enter(p, 0, own);
