@@ -118,7 +118,9 @@ static int take_node(struct init_plan *plan, const char *text, char ret_message[
 			continue;
 		if (plan->mode == INIT_REPLACE && b->place >= INIT_BROKERS_PER_HOST)
 			return sentence_refuse(
-				ret_message, INIT_LIST ": topicfs init has not chosen the port %u",
+				ret_message,
+				INIT_LIST ": topicfs init has not chosen the port %u; restore the "
+					  "original port there, and change it in the new options",
 				b->port);
 		b->is_chosen = true;
 		return 0;

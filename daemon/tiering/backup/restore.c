@@ -16,6 +16,7 @@
 #include "daemon/bucket/client.h"
 #include "lib/base/log.h"
 #include "lib/io/disk.h"
+#include "lib/record/base64.h"
 #include "store/replica/copy.h"
 
 #include <ctype.h>
@@ -308,9 +309,10 @@ static void print_word(const char *text)
 static void report_done(const struct restore *r, const struct bucket_settings *settings)
 {
 	const struct backup_options *o = r->options;
-	char id[TIER_ID_TEXT_LEN + 1];
+	char id[TIER_ID_TEXT_LEN + 1], base64_id[BASE64_ID_LEN + 1];
 
 	tier_id_format(metadata_cluster_id(r->backup.md), id);
+	base64_put_id(metadata_cluster_id(r->backup.md), base64_id);
 	report_topics(r->backup.md);
 	if (!o->copies && !o->takes_over)
 		printf("The objects are only borrowed: the old cluster deletes them if it still "
@@ -321,8 +323,9 @@ static void report_done(const struct restore *r, const struct bucket_settings *s
 		     "its output in other topics. Reset such a group to an earlier time.");
 	if (r->is_damaged)
 		puts("Once the broker runs, write repair-store to cluster/control.");
-	printf("The new cluster's ID is %s.\n", id);
-	fputs("Done. Start a broker with --data ", stdout);
+	printf("The new cluster's ID is %s in the store, and %s in cluster/controller.\n", id,
+	       base64_id);
+	fputs("Done. Start the broker as usual, or with --data ", stdout);
 	print_word(o->data);
 	for (size_t i = 0; i < BUCKET_SETTING_CNT; i++) {
 		const char *value = (const char *)settings + bucket_setting_table[i].field;
