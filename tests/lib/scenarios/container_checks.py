@@ -16,13 +16,14 @@ def case_podman():
     return Podman(f"{CASE_DIR}/podman", os.path.dirname(TOPICFS))
 
 
-def http(url, token=None, context=None):
-    """Returns the status and the body of a GET request. The status is 0 without a response."""
+def http(url, token=None, context=None, post=None):
+    """Returns the status and the body of the response. The status is 0 if there is none."""
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
                                          urllib.request.HTTPSHandler(context=context))
     headers = {"Authorization": f"Bearer {token}"} if token else {}
+    request = urllib.request.Request(url, post, headers | {"Content-Type": "application/json"})
     try:
-        with opener.open(urllib.request.Request(url, headers=headers), timeout=10) as response:
+        with opener.open(request, timeout=10) as response:
             return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()

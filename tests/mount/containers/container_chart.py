@@ -161,6 +161,8 @@ def check_brokers():
     with open(f"/proc/{broker_pid('streams', 'topicfs-0')}/net/tcp6") as f:
         on_ipv6 = {int(port, 16) for port in re.findall(r" 0{32}:(\w+) 0{32}:0000 0A", f.read())}
     assert_eq({8080, 9092, 9094}, on_ipv6)
+    assert_eq(201, http(url_of("topicfs-0", "/api/v1/topics"), "annas-token", context,
+                        b'{"name": "orders"}')[0])
     produce(bootstrap, "orders", lines, *anna)
     # Only anna may describe the topic that she has created.
     orders = http(url_of("topicfs-0", "/api/v1/topics/orders"), "annas-token", context)[1]

@@ -79,6 +79,8 @@ def check_tokens(podman):
         assert re.search(r"^CapEff:\t0+$", status, re.M), status
     address = podman.address("secured")
     assert_eq(401, http(f"http://{address}:8080/api/v1/topics")[0])
+    assert_eq(201, http(f"http://{address}:8080/api/v1/topics", "annas-token",
+                        post=b'{"name": "private"}')[0])
     produce(address, "private", ["one"], *login(2001, "annas-token"))
     assert_consumes(address, "private", ["one"], *login(2001, "annas-token"))
     # A login's topic is closed to the image's user, but not to root.
