@@ -116,9 +116,13 @@ static int step_merge(struct key_pool *pool)
 	WORK_ON_LOG(p);
 	const int r = key_merge_step(pool);
 
-	if (r && r != -EAGAIN)
-		postpone(p, r);
-	return r == -EAGAIN ? r : 0;
+	if (!r || r == -EAGAIN)
+		return r;
+	postpone(p, r);
+	/* A waiting lookup does not need the merge. */
+	if (p->keys.is_awaited)
+		list_move(&pool->queue, &p->keys.link);
+	return 0;
 }
 
 static int step_log(struct plog *p)
