@@ -108,7 +108,8 @@ static void check_stream_name(const char *name)
 	CHECK(err == (*why ? -EINVAL : 0));
 	if (err)
 		return;
-	CHECK(stream_can_end(&o) || o.commit);
+	CHECK(stream_can_end(&o) || o.commit || o.records);
+	CHECK(o.records <= STREAM_RECORDS_MAX && !(o.records && (o.take || o.peeks)));
 	CHECK(o.take ? o.take <= STREAM_TAKE_MAX && view_is_json(format) : !o.lease_ms);
 	CHECK(o.wait_ms >= 0 && o.lease_ms >= 0 && o.lease_ms <= INT32_MAX);
 }
