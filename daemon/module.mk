@@ -148,6 +148,7 @@ FOLDERS += daemon/tiering/backup
 daemon/tiering/backup_SRC := backup.c backup_claim.c backup_history.c backup_remove.c \
 	backup_scan.c restore.c restore_groups.c restore_log.c restore_producers.c verify_bucket.c
 daemon/tiering/backup_USES := store store/tier lib/io daemon/coordinators/core raft/metadata \
+	lib/record/base64.h \
 	daemon/bucket daemon/config raft/metalog daemon/coordinators/producers
 daemon/tiering/backup_CHECKS := tier_restore backup_* tier_restore_histories \
 	tier_restore_producers

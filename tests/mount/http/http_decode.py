@@ -106,5 +106,6 @@ with Broker(), Web() as web:
     make_group("q", "mode=queue")
     jobs = [web.post("consumer-groups/q/receive?decode=" + flag, {"topic": "t"}).json["messages"][0]
             for flag in ("true", "false", "true")]
-    assert_eq([order(64), packed(1), order(66)], [j.get("value_base64") or j["value"] for j in jobs])
+    assert_eq([order(64), packed(1), order(66)],
+              [job.get("value_base64") or job["value"] for job in jobs])
     other_records()
