@@ -5,7 +5,6 @@ the records of other keys meanwhile."""
 
 import os
 import pathlib
-import re
 
 from families import Follower
 from t import MNT, TOPICFS, Broker, append, make_topic, read, run, skip, sleep_in_mount, wait_until
@@ -14,15 +13,21 @@ from thin import Gateway, ThinMount
 UUTILS = os.environ["SOURCE"] + "/build/uutils/bin/coreutils"
 
 
-def wakeups():
-    status = pathlib.Path(f"/proc/{mount.process.pid}/status").read_text(encoding="utf-8")
-    return int(re.findall(r"\nvoluntary_ctxt_switches:\s*(\d+)", status)[0])
-
-
 def wait_for_refresh():
-    """Nothing else wakes an idle mount. A refresh takes a timeout and a response."""
-    before = wakeups()
-    wait_until(lambda: wakeups() > before + 1, 60, "the mount refreshes its readers")
+    """The idle mount sleeps until its next refresh, so only a refresh lengthens its timeout."""
+    process = pathlib.Path(f"/proc/{mount.process.pid}")
+    timeouts_ms = []
+
+    def has_refreshed():
+        args = [int(word, 16) for word in (process / "syscall").read_text("ascii").split()[1:5]]
+        is_idle = len(args) == 4 and 1000 < args[3] <= 60000
+        if is_idle and "eventpoll" in os.path.realpath(process / f"fd/{args[0]}"):
+            timeouts_ms.append(args[3])
+        return timeouts_ms and timeouts_ms[-1] > min(timeouts_ms)
+
+    wait_until(has_refreshed, 60, "the mount refreshes its readers")
+    # This request follows the refresh to the broker and back.
+    os.statvfs(mount.mnt)
 
 
 def stream_passes_deleted_records():
