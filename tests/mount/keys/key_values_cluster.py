@@ -78,6 +78,8 @@ with Cluster() as cluster, contextlib.ExitStack() as stack:
     assert_eq(b"\n", leader.read("topics/t/keys/held/all"))
 
     full.stop()
+    # A leader that does not know this yet would accept the probe, and wait for the broker.
+    wait_until(lambda: all(b"state=down" in node.read("cluster/brokers") for node in others))
     check_rejected("EROFS", "t")
     full.argv += "--set", f"disk.reserve.bytes={2**62}"
     full.start()
